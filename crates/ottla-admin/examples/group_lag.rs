@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_admin::{Admin, Options};
 use ottla_base::OsEntropy;
 use ottla_net::TaskScope;
-use ottla_net::transport::{Endpoint, TcpTransport};
+use ottla_net::transport::{Dialer, Endpoint};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -13,7 +13,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         return Err("usage: HOST PORT GROUP".into());
     };
     let scope = TaskScope::new("group_lag", tokio::runtime::Handle::current(), Arc::new(OsEntropy));
-    let admin = Admin::new(Arc::new(TcpTransport), Options::new(vec![Endpoint::new(host, port.parse()?)]), scope);
+    let admin =
+        Admin::new(Arc::new(Dialer::of_system()), Options::new(vec![Endpoint::new(host, port.parse()?)]), scope);
     for partition in admin.describe_group(group).await?.partitions {
         println!("{} {}", partition.name, partition.lag.map_or("unknown".to_owned(), |lag| lag.to_string()));
     }

@@ -36,7 +36,7 @@ use crate::transactions::Transactions;
 use crate::validation::HeldSequences;
 use crate::{
     AuditTopic, Authorization, BackupService, BrokerConfig, ClusterView, ControllerChannel, Coordinators, Hook,
-    LogDirs, MirrorService, Partitions, Quotas, Reports, RequestMetrics, Telemetry,
+    LogDirs, MirrorService, Partitions, ProblemSource, Quotas, Reports, RequestMetrics, Telemetry,
 };
 
 /// The parts that the request handlers share. A node has one.
@@ -83,6 +83,8 @@ pub struct Broker {
     pub mirrors: Hook<dyn MirrorService>,
     /// The way to the service of the backup.
     pub backup: Hook<dyn BackupService>,
+    /// The problems of the node's DNS and certificates.
+    pub node_problems: Hook<dyn ProblemSource>,
     /// The batches that producers must retry first, after the registry was unavailable.
     pub held_sequences: HeldSequences,
     /// The export and import of the state of queues and streams, for mirrors.
@@ -172,6 +174,7 @@ impl Broker {
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
             held_sequences: HeldSequences::default(),
+            node_problems: Hook::default(),
             mirrors: Hook::default(),
             backup,
             telemetry: Telemetry::default(),

@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ottla_metadata::AclOperation;
-use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport, pipe};
+use ottla_net::transport::{BoxFuture, Endpoint, Listener, LookupProblem, Stream, Transport, pipe};
 use ottla_net::{Acceptor, Forwarded, Session, TaskScope};
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_protocol::{ApiKey, ForwardedClient, Request, RequestHeader, Response};
@@ -106,6 +106,10 @@ impl Transport for ForwardingTransport {
 
     fn resolve(&self, _: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
         Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+
+    fn lookup_problem(&self, peer: &Endpoint) -> Option<LookupProblem> {
+        self.forwarder.brokers.transport.lookup_problem(peer)
     }
 }
 

@@ -17,6 +17,12 @@ pub trait MirrorService: Send + Sync {
     fn serve(self: Arc<Self>, connection: ConnectionInfo, body: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
+/// The parts of a node, above the broker, that find health problems.
+pub trait ProblemSource: Send + Sync {
+    /// The present problems, each with its remedy.
+    fn problems(&self) -> Vec<String>;
+}
+
 /// The service of the backup.
 pub trait BackupService: Send + Sync {
     /// Authorizes and serves an operator's call in `body`, and returns the reply.

@@ -70,7 +70,7 @@ pub use controller_channel::ControllerChannel;
 pub use coordinators::CoordinatorSeams;
 pub use forwarding::Forwarder;
 pub use groups::tend_queues;
-pub use hooks::{BackupService, Hook, MirrorService};
+pub use hooks::{BackupService, Hook, MirrorService, ProblemSource};
 pub use log_dirs::LogDirs;
 pub use log_dirs::move_queue::MoveQueue;
 pub use log_dirs::unserved::Unserved;

@@ -33,7 +33,7 @@ const PROBE_MAX: Duration = Duration::from_secs(5);
 /// The knowledge that a client shares with its connections, and with the clients that are detached from it.
 #[derive(Debug)]
 pub(crate) struct Brokers {
-    transport: Arc<dyn Transport>,
+    pub(crate) transport: Arc<dyn Transport>,
     pub(crate) scope: TaskScope,
     pub(crate) options: ClusterClientOptions,
     /// True if the first bootstrap broker serves all lookups.

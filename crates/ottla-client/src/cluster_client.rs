@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::CollectMap as _;
-use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::transport::{Endpoint, LookupProblem, Transport};
 use ottla_net::{ClientOptions, TaskScope};
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
@@ -92,6 +92,11 @@ impl ClusterClient {
         assert!(!options.bootstrap.is_empty(), "a client needs a bootstrap broker");
         let brokers = Arc::new(Brokers::new(transport, options, scope));
         ClusterClient { brokers, connections: Pool::default(), leaders: Mutex::default() }
+    }
+
+    /// The trouble that this client has with the name of `endpoint`, if any.
+    pub fn lookup_problem(&self, endpoint: &Endpoint) -> Option<LookupProblem> {
+        self.brokers.transport.lookup_problem(endpoint)
     }
 
     /// The same client, but it sends the requests that any broker serves only to the first bootstrap broker. For a client within that

@@ -11,7 +11,7 @@ use ottla_admin::{Admin, Options};
 use ottla_base::{CollectMap as _, Lane};
 use ottla_client::{ClusterClient, ClusterClientOptions};
 use ottla_net::timer::{self, Instant};
-use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
+use ottla_net::transport::{BoxFuture, Endpoint, Listener, LookupProblem, Stream, Transport};
 use ottla_net::{ClientOptions, TaskScope, offload};
 use ottla_security::client::ClientSecurity;
 use ottla_security::sasl::Seams;
@@ -187,6 +187,10 @@ impl Transport for SourceTransport {
     fn resolve(&self, peer: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
         let (source, peer) = (self.0.clone(), peer.clone());
         Box::pin(async move { source.secured().await?.resolve(&peer).await })
+    }
+
+    fn lookup_problem(&self, peer: &Endpoint) -> Option<LookupProblem> {
+        self.0.seams.transport.lookup_problem(peer)
     }
 }
 

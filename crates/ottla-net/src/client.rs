@@ -22,7 +22,7 @@ use tokio::task::AbortHandle;
 use crate::frame::FrameSizes;
 use crate::outbox::Outbox;
 use crate::timer;
-use crate::transport::{Endpoint, Stream, Transport};
+use crate::transport::{Endpoint, Stream, Transport, connect_within};
 use crate::{FrameDecoder, FrameError, TaskScope};
 
 /// While this many bytes are unsent, the connection takes no further requests from its callers.
@@ -88,7 +88,7 @@ struct QueuedRequest {
 impl Client {
     /// Opens a connection to `peer`, within `within`. A task of `scope` drives it.
     ///
-    /// Errors: those of [`Transport::connect`], and `TimedOut`.
+    /// Errors: those of [`connect_within`].
     pub async fn connect(
         transport: &dyn Transport,
         peer: &Endpoint,
@@ -96,7 +96,7 @@ impl Client {
         within: Duration,
         scope: &TaskScope,
     ) -> io::Result<Client> {
-        let stream = timer::timeout(within, transport.connect(peer)).await.map_err(|_| io::ErrorKind::TimedOut)??;
+        let stream = connect_within(transport, peer, within).await?;
         Ok(Client::over(stream, options, scope))
     }
 

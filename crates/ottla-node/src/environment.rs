@@ -31,7 +31,7 @@ pub struct Environment {
     pub loggers: Option<Arc<dyn Loggers>>,
     /// The way to changed credentials, if the configuration is in files.
     pub configuration_reader: Option<ConfigurationReader>,
-    /// Sockets.
+    /// Sockets, with a [`Dialer`](ottla_net::transport::Dialer) for names.
     pub transport: Arc<dyn Transport>,
     /// Takes the place of the store that `bucket.url` names.
     pub store: Option<Arc<dyn ottla_backup::store::Store>>,

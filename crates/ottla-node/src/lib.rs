@@ -19,7 +19,8 @@
 //! - `security/`: TLS, SASL and the authorizer. `credentials.rs`: initial users and delegation tokens.
 //! - `background/`: checkpoints, retention, compaction, moves between log directories, and the clock check.
 //! - `deletion/`: what holds retention and compaction back.
-//! - `admin/`: `/metrics`, `/healthz` and `/readyz`.
+//! - `admin/`: `/metrics`, `/healthz` and `/readyz`. `problems.rs`: the problems that it shares with `ottla cluster describe`.
+//! - `name_monitor.rs`: looks up the names of the other nodes, and reports when DNS fails.
 //! - `audit/`: the audit log.
 //!
 //! **Architecture invariant:** a node composes the crates below it. Nothing but the memory limit is global, so any number of nodes can run
@@ -43,6 +44,8 @@ mod lifecycle;
 mod listeners;
 mod logs;
 mod mirrors;
+mod name_monitor;
+mod problems;
 mod quorum;
 mod reconcile;
 mod redis;

@@ -22,8 +22,7 @@ pub(crate) struct RedisListeners {
 impl RedisListeners {
     /// Binds the listeners, without accepting connections yet.
     pub(crate) async fn bind(context: &NodeContext, security: &Security) -> anyhow::Result<Vec<BoundSocket>> {
-        let Environment { transport, data, .. } = &context.environment;
-        bind_endpoints(&**transport, context.settings.resp_listeners(), security, &data[0]).await
+        bind_endpoints(context, context.settings.resp_listeners(), security, &context.environment.data[0]).await
     }
 
     /// Accepts connections on `sockets`, and serves the streams of `broker` to them.

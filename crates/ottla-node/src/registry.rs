@@ -36,10 +36,9 @@ impl RegistryListeners {
     /// Starts the thread and binds the listeners; `None` if the node has none.
     pub(crate) async fn bind(context: &NodeContext) -> anyhow::Result<Option<RegistryListeners>> {
         let Some(access) = context.settings.registry_access() else { return Ok(None) };
-        let Environment { transport, on_demand, .. } = &context.environment;
-        let runtime = on_demand.start("ottla-registry")?;
+        let runtime = context.environment.on_demand.start("ottla-registry")?;
         let endpoints = &context.settings.registry.listeners;
-        let sockets = bind_http(&**transport, "registry.listeners", endpoints, &runtime).await?;
+        let sockets = bind_http(context, "registry.listeners", endpoints, &runtime).await?;
         Ok(Some(RegistryListeners { sockets, runtime, access }))
     }
 

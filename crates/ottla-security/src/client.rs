@@ -6,7 +6,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
+use ottla_net::transport::{BoxFuture, Endpoint, Listener, LookupProblem, Stream, Transport};
 use ottla_protocol::messages::{ApiVersionsRequest, StrBytes};
 use ottla_protocol::{ApiKey, Request, RequestHeader};
 use ottla_settings::{BrokerSettings, Properties, SecurityProtocol};
@@ -145,5 +145,9 @@ impl Transport for Secured {
             names.extend(addresses.iter().map(|address| (Endpoint::from(*address), host.clone())));
             Ok(addresses)
         })
+    }
+
+    fn lookup_problem(&self, peer: &Endpoint) -> Option<LookupProblem> {
+        self.transport.lookup_problem(peer)
     }
 }

@@ -139,12 +139,21 @@ impl BrokerSettings {
         conflicts
     }
 
-    /// The addresses that two listeners would share.
-    fn port_conflicts(&self, values: Values<'_>) -> Vec<Conflict> {
+    /// Returns true if several listeners have `port`. Kafka allows that for an IPv4 and an IPv6 address.
+    pub fn is_shared_port(&self, port: u16) -> bool {
+        port != 0 && self.bound().iter().filter(|bound| bound.port == port).count() > 1
+    }
+
+    fn bound(&self) -> Vec<Bound<'_>> {
         let of_nodes = self.network.listeners.iter().map(Bound::of_listener);
         let of_admin = self.network.admin_listeners.iter().flatten().map(|it| Bound::of_http("admin.listeners", it));
         let of_registry = self.registry.listeners.iter().map(|it| Bound::of_http("registry.listeners", it));
-        let bound: Vec<Bound<'_>> = of_nodes.chain(of_admin).chain(of_registry).collect();
+        of_nodes.chain(of_admin).chain(of_registry).collect()
+    }
+
+    /// The addresses that two listeners would share.
+    fn port_conflicts(&self, values: Values<'_>) -> Vec<Conflict> {
+        let bound = self.bound();
         let mut conflicts = Vec::new();
         for (i, second) in bound.iter().enumerate() {
             if let Some(first) = bound[..i].iter().find(|first| second.takes_address_of(first)) {

@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use ottla_base::{Clock as _, SystemClock};
 use ottla_client::{BrokerClient, BrokerError, Topics};
 use ottla_net::timer;
+use ottla_net::transport::{Endpoint, LookupProblem};
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
 use ottla_protocol::{BrokerClock, BrokerClockJump, BrokerProblems, ErrorCode, tags};
 use schemars::JsonSchema;
@@ -52,6 +53,9 @@ pub struct BrokerHealth {
     /// True if the broker is not fenced and has not failed the probe.
     #[serde(skip)]
     pub is_reachable: bool,
+    /// The cause of a failed probe, if this client has found no address for the broker's name.
+    #[serde(skip)]
+    pub(super) lookup_problem: Option<LookupProblem>,
     /// The problems that the broker has found in its own configuration.
     #[serde(skip)]
     pub(super) config_warnings: Vec<String>,
@@ -73,6 +77,7 @@ impl BrokerHealth {
             broker,
             clock: None,
             is_reachable: false,
+            lookup_problem: None,
             config_warnings: Vec::new(),
             balancing: None,
             clock_jump: None,
@@ -146,6 +151,9 @@ impl Admin {
         if !health.broker.fenced {
             let outcome = timer::timeout(PROBE_TIMEOUT, self.read_clock_and_warnings(&mut health, is_only)).await;
             health.is_reachable = matches!(outcome, Ok(Ok(())));
+
+            let endpoint = Endpoint::new(&health.broker.host, u16::try_from(health.broker.port).unwrap_or_default());
+            health.lookup_problem = self.cluster.lookup_problem(&endpoint).filter(|problem| !problem.has_address);
         }
         health
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::CollectMap as _;
+use ottla_net::transport::LookupProblem;
 use ottla_protocol::findings::CorruptReplica;
 use ottla_protocol::losses::LostRecords;
 
@@ -26,6 +27,8 @@ pub enum Problem {
     FencedBroker(Broker),
     /// The broker is not fenced, but this client cannot reach its advertised address.
     UnreachableBroker(Broker),
+    /// The broker with this id is not fenced, but this client finds no address for its advertised name.
+    UnresolvedBroker(i32, LookupProblem),
     /// Partitions have no leader, and wait for the same brokers.
     OfflinePartitions {
         /// The partitions, sorted.
@@ -94,13 +97,13 @@ pub(super) fn of_quorum(quorum: &Quorum) -> Vec<Problem> {
 }
 
 pub(super) fn of_brokers(brokers: &[BrokerHealth]) -> Vec<Problem> {
-    let down = brokers.iter().filter(|it| !it.is_reachable).map(|it| it.broker.clone());
-    let (fenced, unreachable): (Vec<_>, Vec<_>) = down.partition(|broker| broker.fenced);
-    fenced
-        .into_iter()
-        .map(Problem::FencedBroker)
-        .chain(unreachable.into_iter().map(Problem::UnreachableBroker))
-        .collect()
+    let (fenced, unreachable): (Vec<_>, Vec<_>) =
+        brokers.iter().filter(|it| !it.is_reachable).partition(|it| it.broker.fenced);
+    let unreachable = unreachable.into_iter().map(|it| match &it.lookup_problem {
+        Some(problem) => Problem::UnresolvedBroker(it.broker.id, problem.clone()),
+        None => Problem::UnreachableBroker(it.broker.clone()),
+    });
+    fenced.into_iter().map(|it| Problem::FencedBroker(it.broker.clone())).chain(unreachable).collect()
 }
 
 /// One problem for each set of brokers that offline partitions wait for. `eligible` has their ELRs.

@@ -36,6 +36,10 @@ pub fn describe(problem: Problem) -> String {
                 "broker {id} ({host}:{port}) is unreachable from this host: start it, or check its advertised.listeners"
             )
         }
+        Problem::UnresolvedBroker(id, problem) => format!(
+            "broker {id} is unreachable from this host, because {problem}: check this host's name servers, and the broker's \
+             advertised.listeners"
+        ),
         Problem::OfflinePartitions { partitions, running, down, needs_all } => {
             let remedy = offline_remedy(&running, &down, needs_all);
             format!("{} offline, without a leader: {remedy}", subject(&partitions))

@@ -1,17 +1,21 @@
 //! The network seam: the traits by which a node listens and connects.
 //!
 //! [`TcpTransport`] is the operating system's TCP. [`SimNetwork`] gives each simulated host a transport. `suite.rs` has the tests of
-//! everything that both promise.
+//! everything that both promise. A [`Dialer`] lies above either, and connects to names.
 
+mod dialer;
 mod pipe;
 mod sim;
 #[cfg(test)]
 mod suite;
 mod tcp;
+mod wildcard;
 
+pub use dialer::{Dialer, LookupProblem};
 pub use pipe::pipe;
-pub use sim::{LinkFault, SimNetwork, SimOptions, SimTransport};
+pub use sim::{DnsFault, LinkFault, SimNetwork, SimOptions, SimTransport};
 pub use tcp::TcpTransport;
+pub use wildcard::bind_dual_stack;
 
 use std::fmt;
 use std::fs::File;
@@ -25,6 +29,8 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use crate::timer;
+
 /// A future that a seam returns.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
@@ -35,14 +41,21 @@ pub trait Transport: Send + Sync + fmt::Debug {
     /// Errors: `AddrInUse` if the address has a listener, `AddrNotAvailable` if it is not this host's.
     fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn Listener>>;
 
-    /// Opens a connection to the first of `peer`'s addresses that accepts it. Has no deadline: the caller sets one.
+    /// Opens a connection to `peer`, whose host may be a name only above a [`Dialer`]. Has no deadline: see [`connect_within`].
     ///
     /// Errors: `ConnectionRefused` if nothing listens there; `HostUnreachable` if the name is not found. The latter may pass, as when a
     /// container is down, so the caller should try again.
     fn connect(&self, peer: &Endpoint) -> BoxFuture<io::Result<Box<dyn Stream>>>;
 
     /// Looks up all addresses of `peer`. One name may stand for several hosts. Errors: `HostUnreachable`, as for `connect`.
+    ///
+    /// Below a [`Dialer`], the lookup begins with the call and goes on whether or not the future is polled.
     fn resolve(&self, peer: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>>;
+
+    /// The trouble with `peer`'s name, if its last lookup has failed or the present one is slow. Looks nothing up.
+    fn lookup_problem(&self, _peer: &Endpoint) -> Option<LookupProblem> {
+        None
+    }
 }
 
 /// Accepts the connections to one address.
@@ -123,6 +136,19 @@ pub struct FilePosition {
     pub position: u64,
 }
 
+/// Connects to `peer` within `span`. Errors: those of [`Transport::connect`], and `TimedOut`. The error names DNS if that is the cause.
+pub async fn connect_within(transport: &dyn Transport, peer: &Endpoint, span: Duration) -> io::Result<Box<dyn Stream>> {
+    timer::timeout(span, transport.connect(peer)).await.unwrap_or_else(|_| {
+        Err(match transport.lookup_problem(peer) {
+            Some(problem) if problem.has_address => {
+                io::Error::new(io::ErrorKind::TimedOut, format!("timed out at its last known address, and {problem}"))
+            }
+            Some(problem) => io::Error::new(io::ErrorKind::HostUnreachable, problem.to_string()),
+            None => io::ErrorKind::TimedOut.into(),
+        })
+    })
+}
+
 /// Waits for `listener`'s next connection. Dropping the future loses no connection.
 pub async fn accept(listener: &mut dyn Listener) -> io::Result<Box<dyn Stream>> {
     poll_fn(|context| listener.poll_accept(context)).await
@@ -141,6 +167,11 @@ impl Endpoint {
     /// The endpoint of `host` and `port`.
     pub fn new(host: impl Into<String>, port: u16) -> Endpoint {
         Endpoint { host: host.into(), port }
+    }
+
+    /// The socket address; `None` if the host is a name.
+    pub fn address(&self) -> Option<SocketAddr> {
+        self.to_string().parse().ok()
     }
 }
 

@@ -63,7 +63,7 @@ async fn connecting_without_a_listener_is_refused(hosts: &Hosts<'_>) {
 }
 
 async fn an_unknown_name_is_unreachable(hosts: &Hosts<'_>) {
-    let unreachable = hosts.client.connect(&Endpoint::new("no-such-host.invalid", 9092)).await;
+    let unreachable = hosts.client.resolve(&Endpoint::new("no-such-host.invalid", 9092)).await;
     assert_eq!(unreachable.expect_err("no such host").kind(), ErrorKind::HostUnreachable);
 }
 

@@ -1,15 +1,16 @@
 //! [`TcpTransport`]: the operating system's TCP.
 
-use std::io;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use std::{io, thread};
 
 use rustix::fs::sendfile;
 use rustix::io::Errno;
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
+use tokio::sync::oneshot;
 
 use super::{BoxFuture, Endpoint, FilePosition, Listener, Stream, Transport};
 
@@ -45,11 +46,19 @@ impl Transport for TcpTransport {
     }
 
     fn connect(&self, peer: &Endpoint) -> BoxFuture<io::Result<Box<dyn Stream>>> {
-        Box::pin(connect(peer.clone()))
+        Box::pin(connect(peer.address()))
     }
 
+    /// Nothing can interrupt a lookup. So each has a thread of its own, for which no other work and no shutdown waits.
+    #[expect(clippy::disallowed_methods, reason = "this is the seam")]
     fn resolve(&self, peer: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
-        Box::pin(resolve(peer.clone()))
+        let ((sender, receiver), peer) = (oneshot::channel(), peer.clone());
+        let started =
+            thread::Builder::new().name("ottla-dns".to_owned()).spawn(move || drop(sender.send(look_up(&peer))));
+        Box::pin(async move {
+            started?;
+            receiver.await.map_err(io::Error::other)?
+        })
     }
 }
 
@@ -60,21 +69,18 @@ fn listener(socket: Socket) -> io::Result<Box<dyn Listener>> {
     Ok(Box::new(TcpListener { listener, local_address }))
 }
 
-async fn resolve(peer: Endpoint) -> io::Result<Vec<SocketAddr>> {
-    let addresses = tokio::net::lookup_host((peer.host.as_str(), peer.port)).await;
-    Ok(addresses.map_err(|e| io::Error::new(io::ErrorKind::HostUnreachable, e))?.collect())
+fn look_up(peer: &Endpoint) -> io::Result<Vec<SocketAddr>> {
+    let addresses = (peer.host.as_str(), peer.port).to_socket_addrs().map_err(|error| {
+        let reason = error.to_string().replace("failed to lookup address information: ", "");
+        io::Error::new(io::ErrorKind::HostUnreachable, reason)
+    })?;
+    Ok(addresses.collect())
 }
 
 #[expect(clippy::disallowed_types, reason = "this is the seam")]
-async fn connect(peer: Endpoint) -> io::Result<Box<dyn Stream>> {
-    let mut failure = io::Error::new(io::ErrorKind::HostUnreachable, "the host name resolves to no address");
-    for address in resolve(peer).await? {
-        match tokio::net::TcpStream::connect(address).await {
-            Ok(stream) => return TcpStream::boxed(stream, address),
-            Err(e) => failure = e,
-        }
-    }
-    Err(failure)
+async fn connect(address: Option<SocketAddr>) -> io::Result<Box<dyn Stream>> {
+    let address = address.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "a host name needs a dialer"))?;
+    TcpStream::boxed(tokio::net::TcpStream::connect(address).await?, address)
 }
 
 #[derive(Debug)]

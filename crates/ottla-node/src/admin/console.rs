@@ -23,6 +23,7 @@ use super::pages::{self, Reach};
 use crate::descriptors::DescriptorShares;
 use crate::environment::Environment;
 use crate::listeners::advertise;
+use crate::name_monitor::NameMonitor;
 
 /// The most connections that the HTTP API has beyond its own share of descriptors. Each idle worker needs one.
 const BORROWED_CONNECTIONS_MAX: usize = 16_384;
@@ -34,6 +35,7 @@ const LOGOUT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct NodePages {
     view: Arc<OnceLock<NodeView>>,
     reach: Reach,
+    names: Arc<NameMonitor>,
     started: Mutex<Option<Arc<Console>>>,
 }
 
@@ -41,6 +43,7 @@ pub(super) struct NodePages {
 struct Node {
     view: Arc<OnceLock<NodeView>>,
     reach: Reach,
+    names: Arc<NameMonitor>,
     forwarder: Forwarder,
     controller: ControllerChannel,
     acceptor: Acceptor,
@@ -48,8 +51,8 @@ struct Node {
 }
 
 impl NodePages {
-    pub(super) fn new(view: Arc<OnceLock<NodeView>>, reach: Reach) -> NodePages {
-        NodePages { view, reach, started: Mutex::default() }
+    pub(super) fn new(view: Arc<OnceLock<NodeView>>, reach: Reach, names: Arc<NameMonitor>) -> NodePages {
+        NodePages { view, reach, names, started: Mutex::default() }
     }
 
     /// The console; `None` if it is off, or the node is starting.
@@ -103,6 +106,7 @@ impl NodePages {
         let cluster = Box::new(Node {
             view: self.view.clone(),
             reach: self.reach,
+            names: self.names.clone(),
             forwarder,
             controller: node.server.controller.clone(),
             acceptor: listeners.acceptor.clone(),
@@ -116,7 +120,7 @@ impl Pages for NodePages {
     async fn respond(&self, method: &Method, path: &str, headers: &HeaderMap) -> Response {
         match pages::for_foreign_host(self.view.get(), self.reach, path, headers) {
             Some(rejection) => rejection,
-            None => pages::respond(self.view.get(), method, path).await,
+            None => pages::respond(self.view.get(), &self.names, method, path).await,
         }
     }
 
@@ -149,8 +153,8 @@ impl Cluster for Node {
         }
 
         pages::is_own(path).then(|| -> BoxFuture<'static, Response> {
-            let (view, method, path) = (self.view.clone(), method.clone(), path.to_owned());
-            Box::pin(async move { pages::respond(view.get(), &method, &path).await })
+            let (view, names, method, path) = (self.view.clone(), self.names.clone(), method.clone(), path.to_owned());
+            Box::pin(async move { pages::respond(view.get(), &names, &method, &path).await })
         })
     }
 }

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use ottla_broker::ProblemSource as _;
 use serde::Serialize;
 
 use super::NodeView;
 use super::quorum_monitor::QuorumStatus;
 use crate::logs::DirectoryLogs;
+use crate::name_monitor::NameMonitor;
 
 const STARTING: &str =
     "the node is starting: it is loading its logs or, in a cluster, waiting for a majority of the controllers";
@@ -22,7 +24,7 @@ pub(super) enum Health {
         /// The cluster's id.
         cluster_id: String,
         /// The problems that need an operator, though the node serves: full and failed disks, partitions that are not served, a lost
-        /// quorum.
+        /// quorum, failing DNS, rejected certificates.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         problems: Vec<String>,
     },
@@ -35,16 +37,16 @@ pub(super) enum Health {
 
 impl Health {
     /// The state of a node; `None` stands for a node that is still starting.
-    pub(super) fn of(view: Option<&NodeView>) -> Health {
+    pub(super) fn of(view: Option<&NodeView>, names: &NameMonitor) -> Health {
         let Some(node) = view else {
-            return Health::Unhealthy { reason: STARTING.to_owned() };
+            return Health::Unhealthy { reason: names.explain(STARTING) };
         };
-        match unhealthy_reason(node) {
+        match unhealthy_reason(node, names) {
             Some(reason) => Health::Unhealthy { reason },
             None => Health::Healthy {
                 node_id: node.context.node_id.0,
                 cluster_id: node.cluster_id.clone(),
-                problems: problems(node),
+                problems: problems(node, names),
             },
         }
     }
@@ -54,7 +56,7 @@ impl Health {
     }
 }
 
-fn unhealthy_reason(node: &NodeView) -> Option<String> {
+fn unhealthy_reason(node: &NodeView, names: &NameMonitor) -> Option<String> {
     if node.listeners.connections.is_stopping() {
         return Some("the node is stopping".to_owned());
     }
@@ -68,16 +70,16 @@ fn unhealthy_reason(node: &NodeView) -> Option<String> {
         Some(broker) if broker.broker_epoch != broker_epoch => {
             Some("another process has registered as this node".to_owned())
         }
-        Some(broker) => {
-            broker.fenced.then(|| "the broker is fenced: its heartbeats do not reach the active controller".to_owned())
-        }
+        Some(broker) => broker
+            .fenced
+            .then(|| names.explain("the broker is fenced: its heartbeats do not reach the active controller")),
         None => Some("the node was unregistered: restart it to register it again".to_owned()),
     }
 }
 
 /// The problems of a node that serves. They do not make it unhealthy: a restart by a supervisor fixes none of them, and would interrupt the
 /// reads that still work.
-fn problems(node: &NodeView) -> Vec<String> {
+fn problems(node: &NodeView, names: &NameMonitor) -> Vec<String> {
     let of_directory = |logs: &Arc<DirectoryLogs>| {
         let path = logs.directory().path().display();
         match (logs.directory().health().failure(), logs.directory().health().room().full) {
@@ -91,7 +93,8 @@ fn problems(node: &NodeView) -> Vec<String> {
     if unserved > 0 {
         problems.push(format!("{unserved} partitions could not be opened and are not served"));
     }
-    problems.extend(quorum_problem(&node.quorum.status()));
+    problems.extend(quorum_problem(&node.quorum.status()).map(|problem| names.explain(&problem)));
+    problems.extend(node.problems.problems());
     problems
 }
 
@@ -107,6 +110,9 @@ fn quorum_problem(status: &QuorumStatus) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
+
+    use ottla_base::SeededEntropy;
+    use ottla_net::transport::{Dialer, Endpoint, SimNetwork, SimOptions, Transport};
 
     use super::*;
 
@@ -128,6 +134,21 @@ mod tests {
             &healthy(problem),
             r#"{"status":"healthy","node_id":1,"cluster_id":"abc","problems":["a disk is full"]}"#,
         );
-        check(&Health::of(None), &format!(r#"{{"status":"unhealthy","reason":"{STARTING}"}}"#));
+        check(&Health::Unhealthy { reason: "why".to_owned() }, r#"{"status":"unhealthy","reason":"why"}"#);
+    }
+
+    #[tokio::test]
+    async fn a_starting_node_names_the_lookups_of_voters_that_have_failed() {
+        let network = SimNetwork::new(SimOptions::default(), Arc::new(SeededEntropy::new(1)));
+        let dialer = Arc::new(Dialer::over(network.host("one", [10, 0, 0, 1].into())));
+        let voters = ["one", "two"].map(|host| Endpoint::new(host, 9093));
+        let names = NameMonitor::new(dialer.clone(), voters.to_vec());
+        assert_eq!(Health::of(None, &names), Health::Unhealthy { reason: STARTING.to_owned() });
+
+        for voter in &voters {
+            let _ = dialer.resolve(voter).await;
+        }
+        let reason = format!("{STARTING}; the DNS lookup of two failed: no host has this name");
+        assert_eq!(Health::of(None, &names), Health::Unhealthy { reason });
     }
 }

@@ -27,7 +27,7 @@ use std::sync::{Arc, OnceLock};
 use ottla_http::monitoring;
 use ottla_net::TaskScope;
 use ottla_net::transport::{Listener, Transport};
-use ottla_settings::{BrokerSettings, ConsoleAccess, DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, HttpEndpoint};
+use ottla_settings::{BrokerSettings, ConsoleAccess, DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT};
 use tokio::runtime;
 
 use self::console::NodePages;
@@ -35,6 +35,7 @@ use self::pages::Reach;
 use crate::context::NodeContext;
 use crate::environment::Environment;
 use crate::listeners::{ListenError, bind_host, bind_http};
+use crate::name_monitor::NameMonitor;
 
 pub(crate) use node_view::NodeView;
 pub(crate) use quorum_monitor::QuorumMonitor;
@@ -54,32 +55,21 @@ impl AdminEndpoint {
     /// that is free. A default port in use is no error, so that two nodes can run on one machine.
     ///
     /// Errors: an endpoint of `admin.listeners` cannot be bound.
-    pub(crate) async fn start(context: &NodeContext) -> anyhow::Result<AdminEndpoint> {
+    pub(crate) async fn start(context: &NodeContext, names: &Arc<NameMonitor>) -> anyhow::Result<AdminEndpoint> {
         let Environment { transport, control, .. } = &context.environment;
-        AdminEndpoint::listen(
-            &**transport,
-            context.settings.network.admin_listeners.as_deref(),
-            &context.scope,
-            control,
-        )
-        .await
+        let listeners = match &context.settings.network.admin_listeners {
+            Some(endpoints) => bind_http(context, "admin.listeners", endpoints, control).await?,
+            None => bind_default(&**transport, control).await,
+        };
+        Ok(AdminEndpoint::serve(listeners, names.clone(), &context.scope))
     }
 
-    async fn listen(
-        transport: &dyn Transport,
-        endpoints: Option<&[HttpEndpoint]>,
-        scope: &TaskScope,
-        control: &runtime::Handle,
-    ) -> anyhow::Result<AdminEndpoint> {
-        let listeners = match endpoints {
-            Some(endpoints) => bind_http(transport, "admin.listeners", endpoints, control).await?,
-            None => bind_default(transport, control).await,
-        };
+    fn serve(listeners: Vec<Box<dyn Listener>>, names: Arc<NameMonitor>, scope: &TaskScope) -> AdminEndpoint {
         let addresses: Vec<_> = listeners.iter().map(|listener| listener.local_address()).collect();
         let reach = if addresses.iter().all(|it| it.ip().is_loopback()) { Reach::ThisMachine } else { Reach::Network };
         let view = Arc::new(OnceLock::new());
-        monitoring::serve(listeners, Arc::new(NodePages::new(view.clone(), reach)), scope);
-        Ok(AdminEndpoint { view, addresses, scope: scope.clone() })
+        monitoring::serve(listeners, Arc::new(NodePages::new(view.clone(), reach, names)), scope);
+        AdminEndpoint { view, addresses, scope: scope.clone() }
     }
 
     /// Shows the node on the pages from now on. Called once, when the node has started.
@@ -139,9 +129,9 @@ mod tests {
     use super::*;
 
     /// The admin listener of a node that is starting, on a free port.
-    async fn admin(scope: &TaskScope) -> AdminEndpoint {
-        let endpoint = HttpEndpoint { host: "127.0.0.1".to_owned(), port: 0 };
-        AdminEndpoint::listen(&TcpTransport, Some(&[endpoint]), scope, &Handle::current()).await.expect("a free port")
+    fn admin(scope: &TaskScope) -> AdminEndpoint {
+        let listener = TcpTransport.bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
+        AdminEndpoint::serve(vec![listener], NameMonitor::new(Arc::new(TcpTransport), Vec::new()), scope)
     }
 
     fn scope() -> TaskScope {
@@ -163,7 +153,7 @@ mod tests {
     #[tokio::test]
     async fn a_starting_node_responds_503_and_closes_the_connection() {
         let scope = scope();
-        let admin = admin(&scope).await;
+        let admin = admin(&scope);
         let response = exchange(connect(&admin).await, b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await;
         assert!(response.starts_with("HTTP/1.1 503 "), "{response}");
         assert!(response.contains(r#"{"status":"unhealthy","reason":"the node is starting"#), "{response}");
@@ -174,7 +164,7 @@ mod tests {
     #[tokio::test]
     async fn a_request_with_a_large_head_is_rejected() {
         let scope = scope();
-        let admin = admin(&scope).await;
+        let admin = admin(&scope);
         let request = [b"GET /healthz HTTP/1.1\r\nA: ".as_slice(), &[b'x'; 100_000]].concat();
         let mut stream = connect(&admin).await;
         // The request may be rejected while it is still being sent.
@@ -187,7 +177,7 @@ mod tests {
     #[tokio::test]
     async fn silent_connections_make_way_for_a_health_check() {
         let scope = scope();
-        let admin = admin(&scope).await;
+        let admin = admin(&scope);
         let mut silent = Vec::new();
         for _ in 0..monitoring::ARRIVALS_MAX {
             silent.push(connect(&admin).await);
@@ -199,11 +189,9 @@ mod tests {
 
     #[tokio::test]
     async fn two_nodes_may_start_on_one_machine() {
-        let scope = scope();
-        let start = async || AdminEndpoint::listen(&TcpTransport, None, &scope, &Handle::current()).await;
+        let bind = async || bind_default(&TcpTransport, &Handle::current()).await;
         // The default port is taken by now, by the first listener or by another node on this machine.
-        let _first = start().await.expect("nobody asked for the port");
-        let second = start().await.expect("nobody asked for the port");
-        assert!(second.addresses.is_empty());
+        let _first = bind().await;
+        assert!(bind().await.is_empty());
     }
 }

@@ -13,6 +13,7 @@ use crate::background::CleanerMetrics;
 use crate::context::NodeContext;
 use crate::listeners::Listeners;
 use crate::logs::Storage;
+use crate::problems::NodeProblems;
 use crate::redis::RedisListeners;
 use crate::security::Security;
 
@@ -24,6 +25,7 @@ pub(crate) struct NodeView {
     pub(crate) broker_epoch: Option<BrokerEpoch>,
     pub(crate) storage: Arc<Storage>,
     pub(crate) security: Arc<Security>,
+    pub(crate) problems: Arc<NodeProblems>,
     pub(crate) listeners: Listeners,
     pub(crate) redis: RedisListeners,
     /// `None` on a controller-only node.

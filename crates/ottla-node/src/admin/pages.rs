@@ -9,6 +9,7 @@ use ottla_settings::ConsoleAccess;
 use super::health::Health;
 use super::{NodeView, metrics};
 use crate::listeners::advertise;
+use crate::name_monitor::NameMonitor;
 
 /// A complete response.
 type Page = Response;
@@ -39,7 +40,7 @@ pub(super) fn for_foreign_host(view: Option<&NodeView>, reach: Reach, path: &str
 }
 
 /// The response to a request for `path`. `view` is the node once it has started, else `None`.
-pub(super) async fn respond(view: Option<&NodeView>, method: &Method, path: &str) -> Page {
+pub(super) async fn respond(view: Option<&NodeView>, names: &NameMonitor, method: &Method, path: &str) -> Page {
     if !is_own(path) {
         return without_console(view);
     }
@@ -55,8 +56,8 @@ pub(super) async fn respond(view: Option<&NodeView>, method: &Method, path: &str
         tokio::join!(node.storage.disk_space.measure(), strays);
     }
     match (path, view) {
-        ("/healthz", _) => health_page(view),
-        ("/readyz", _) => readiness_page(view),
+        ("/healthz", _) => health_page(view, names),
+        ("/readyz", _) => readiness_page(view, names),
         (_, Some(node)) => page(StatusCode::OK, metrics::CONTENT_TYPE, metrics::render(node).await),
         (_, None) => starting(),
     }
@@ -79,13 +80,13 @@ fn starting() -> Page {
 }
 
 /// Responds with 200 if the node can serve clients, else with 503.
-fn health_page(view: Option<&NodeView>) -> Page {
-    page_of(&Health::of(view))
+fn health_page(view: Option<&NodeView>, names: &NameMonitor) -> Page {
+    page_of(&Health::of(view, names))
 }
 
 /// Responds as the health page does, but with 503 until the node has caught up.
-fn readiness_page(view: Option<&NodeView>) -> Page {
-    let health = Health::of(view);
+fn readiness_page(view: Option<&NodeView>, names: &NameMonitor) -> Page {
+    let health = Health::of(view, names);
     let serving = view.filter(|_| health.is_healthy());
     match serving.and_then(|node| node.readiness.obstacle(&node.image(), node.context.node_id)) {
         Some(reason) => page_of(&Health::Unhealthy { reason }),
@@ -115,15 +116,20 @@ fn page(status: StatusCode, content_type: HeaderValue, body: impl Into<Body>) ->
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use ottla_net::transport::TcpTransport;
+
     use super::*;
 
     #[tokio::test]
     async fn a_starting_node_responds_503() {
+        let names = NameMonitor::new(Arc::new(TcpTransport), Vec::new());
         for (method, path) in
             [(Method::GET, "/healthz"), (Method::HEAD, "/readyz"), (Method::GET, "/metrics"), (Method::GET, "/")]
         {
-            assert_eq!(respond(None, &method, path).await.status(), 503, "{method} {path}");
+            assert_eq!(respond(None, &names, &method, path).await.status(), 503, "{method} {path}");
         }
-        assert_eq!(respond(None, &Method::POST, "/healthz").await.status(), 405);
+        assert_eq!(respond(None, &names, &Method::POST, "/healthz").await.status(), 405);
     }
 }

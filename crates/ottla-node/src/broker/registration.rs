@@ -66,7 +66,7 @@ pub(super) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
     }
     let mut rejections = Rejections::default();
     loop {
-        match with_reminders(quorum.submit(request.clone()), "to register this broker").await?.response {
+        match with_reminders(quorum, quorum.submit(request.clone()), "to register this broker").await?.response {
             Ok(registered) => return Ok(registered.broker_epoch),
             Err(error @ Error::DuplicateBroker { .. }) if rejections.add(timer::now()) < PREVIOUS_SESSION_MAX => {
                 tracing::info!(%error, "waiting for the previous broker registration to expire");
@@ -99,17 +99,20 @@ impl Rejections {
 }
 
 /// Awaits a step that needs the active controller, and logs the wait if it is long.
-async fn with_reminders<T>(step: impl Future<Output = T>, purpose: &str) -> T {
+async fn with_reminders<T>(quorum: &Quorum, step: impl Future<Output = T>, purpose: &str) -> T {
     let mut step = std::pin::pin!(step);
     let mut delay = FIRST_REMINDER;
     loop {
-        match timer::timeout(delay, step.as_mut()).await {
-            Ok(outcome) => return outcome,
-            Err(_) => tracing::info!(
-                "waiting for the active controller {purpose}: a majority of the voters must be running (see `ottla quorum describe` on \
-                 another node)"
-            ),
+        if let Ok(outcome) = timer::timeout(delay, step.as_mut()).await {
+            return outcome;
         }
+
+        let problem = quorum.peers.as_ref().and_then(|peers| peers.connections.controller_lookup_problem());
+        let dns = problem.map(|problem| format!("{problem}, and ")).unwrap_or_default();
+        tracing::info!(
+            "waiting for the active controller {purpose}: {dns}a majority of the voters must be running (see `ottla quorum describe` on \
+             another node)"
+        );
         delay = REMINDER_INTERVAL;
     }
 }
@@ -139,7 +142,7 @@ pub(super) async fn unfence(
 ) -> anyhow::Result<()> {
     let unfenced = request_unfencing(quorum, published, publisher, registered);
     if !quorum.is_sole_voter() {
-        return with_reminders(unfenced, "to unfence this broker").await;
+        return with_reminders(quorum, unfenced, "to unfence this broker").await;
     }
     let in_time = timer::timeout(UNFENCE_MAX, unfenced).await;
     in_time.with_context(|| {

@@ -22,6 +22,8 @@ use crate::credentials;
 use crate::environment::Environment;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
+use crate::name_monitor::NameMonitor;
+use crate::problems::NodeProblems;
 use crate::quorum::{
     MetadataCheckpoints, Quorum, check_has_metadata, forget_if_emptied, note_restore, with_rebuild_remedy,
 };
@@ -41,8 +43,9 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     note_restore(settings, directories.metadata())?;
     let audit_log = AuditLog::start(&context)?;
     let security = Security::start(&context, audit_log.as_ref())?;
+    let names = NameMonitor::of(&context);
     // The admin endpoint comes before the slow steps, and reports meanwhile that the node is starting.
-    let admin = AdminEndpoint::start(&context).await?;
+    let admin = AdminEndpoint::start(&context, &names).await?;
     let coordinators = coordinators::start(&context);
     let incarnation = Incarnation(Uuid::random(&**entropy));
     let replication = ReplicationService::start(&context, &security)?;
@@ -97,6 +100,9 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let cleaner = LogCleaner::start(&context, &storage, published, &lease);
     DueIndexer::start(&context, &storage);
     ClockMonitor::start(&context, &replication, published);
+    if quorum.peers.is_some() {
+        names.start(&context, published);
+    }
 
     // Serve clients.
     let cluster = server::cluster_view(&context, &storage, published, broker.as_ref());
@@ -104,6 +110,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     if let Some(audit_log) = &audit_log {
         audit_log.start_topic(&server);
     }
+    let problems = NodeProblems::attach(&server, &names, &security);
     let backup = backup::start(&context, &server, &lease)?;
     let listeners = Listeners::start(&context, sockets, server::service(&server, &security, &quorum), published);
     let mirrors = mirrors::start(&context, &listeners, &server);
@@ -120,6 +127,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         broker_epoch,
         storage: storage.clone(),
         security,
+        problems,
         listeners: listeners.clone(),
         redis: redis.clone(),
         mirrors: mirrors.clone(),

@@ -5,11 +5,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::Context;
-use ottla_net::transport::{Listener, Transport};
+use ottla_net::transport::{self, Listener, Transport, bind_dual_stack};
 use ottla_net::{Acceptor, ListenerPolicy, RawService, TaskScope};
 use ottla_settings::{Endpoint, HttpEndpoint};
 use tokio::runtime;
 
+use crate::context::NodeContext;
 use crate::security::Security;
 
 /// A bound socket whose connections are not accepted yet.
@@ -58,7 +59,7 @@ impl ListenError {
 
 /// Binds `endpoints`, which are some of `listeners`, on the runtime that will serve them.
 pub(crate) async fn bind_endpoints(
-    transport: &dyn Transport,
+    context: &NodeContext,
     endpoints: impl Iterator<Item = &Endpoint>,
     security: &Security,
     runtime: &runtime::Handle,
@@ -67,7 +68,7 @@ pub(crate) async fn bind_endpoints(
     for endpoint in endpoints {
         let Endpoint { listener: name, host, port } = endpoint;
         let policy = security.policy(name)?;
-        let bound = bind_host(transport, host, *port, &format!("listeners={endpoint}"), runtime).await?;
+        let bound = bind_configured(context, host, *port, &format!("listeners={endpoint}"), runtime).await?;
         sockets.extend(bound.into_iter().map(|listener| BoundSocket {
             name: name.as_str().into(),
             address: listener.local_address(),
@@ -80,7 +81,7 @@ pub(crate) async fn bind_endpoints(
 
 /// Binds `endpoints`, which are the value of `setting`, on the runtime that will serve them.
 pub(crate) async fn bind_http(
-    transport: &dyn Transport,
+    context: &NodeContext,
     setting: &str,
     endpoints: &[HttpEndpoint],
     runtime: &runtime::Handle,
@@ -88,9 +89,27 @@ pub(crate) async fn bind_http(
     let mut listeners = Vec::new();
     for endpoint in endpoints {
         let HttpEndpoint { host, port } = endpoint;
-        listeners.extend(bind_host(transport, host, *port, &format!("{setting}={endpoint}"), runtime).await?);
+        listeners.extend(bind_configured(context, host, *port, &format!("{setting}={endpoint}"), runtime).await?);
     }
     Ok(listeners)
+}
+
+/// A wildcard takes both IP versions, unless another listener of the node has its port.
+async fn bind_configured(
+    context: &NodeContext,
+    host: &str,
+    port: u16,
+    setting: &str,
+    runtime: &runtime::Handle,
+) -> anyhow::Result<Vec<Box<dyn Listener>>> {
+    let transport = &*context.environment.transport;
+    let wildcard =
+        host.parse::<IpAddr>().ok().filter(|ip| ip.is_unspecified() && !context.settings.is_shared_port(port));
+    let Some(wildcard) = wildcard else { return bind_host(transport, host, port, setting, runtime).await };
+
+    let (address, _runtime) = (SocketAddr::new(wildcard, port), runtime.enter());
+    let bound = bind_dual_stack(transport, address);
+    Ok(vec![bound.map_err(|source| ListenError { address, setting: setting.to_owned(), source })?])
 }
 
 /// Binds `port` of `host` on the runtime that will serve it, with a socket for each address of the host. One socket is enough if the
@@ -105,7 +124,7 @@ pub(crate) async fn bind_host(
 ) -> anyhow::Result<Vec<Box<dyn Listener>>> {
     let mut sockets = Vec::new();
     let mut failure = None;
-    for address in addresses(host, port).await.with_context(|| format!("look up the host of {setting}"))? {
+    for address in addresses(transport, host, port).await.with_context(|| format!("look up the host of {setting}"))? {
         let _runtime = runtime.enter();
         match transport.bind(address) {
             Ok(listener) => sockets.push(listener),
@@ -129,7 +148,7 @@ pub(crate) async fn bind_host(
 }
 
 /// The addresses of `host`. An empty host stands for every address of the machine.
-async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+async fn addresses(transport: &dyn Transport, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let both = |v4: Ipv4Addr, v6: Ipv6Addr| vec![SocketAddr::from((v4, port)), SocketAddr::from((v6, port))];
     match host {
         "" => return Ok(both(Ipv4Addr::UNSPECIFIED, Ipv6Addr::UNSPECIFIED)),
@@ -140,5 +159,5 @@ async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
             }
         }
     }
-    Ok(tokio::net::lookup_host((host, port)).await?.collect())
+    transport.resolve(&transport::Endpoint::new(host, port)).await
 }

@@ -36,8 +36,7 @@ pub(crate) struct Listeners {
 impl Listeners {
     /// Binds the client listeners, without accepting connections yet.
     pub(crate) async fn bind(context: &NodeContext, security: &Security) -> anyhow::Result<Vec<BoundSocket>> {
-        let Environment { transport, data, .. } = &context.environment;
-        bind_endpoints(&**transport, context.settings.client_listeners(), security, &data[0]).await
+        bind_endpoints(context, context.settings.client_listeners(), security, &context.environment.data[0]).await
     }
 
     /// Accepts connections on `sockets`, and hands their requests to `service`.

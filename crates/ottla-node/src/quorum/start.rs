@@ -44,8 +44,7 @@ impl Quorum {
             return Quorum::standalone(options, seams, incarnation, stored_position).await;
         }
         directories.metadata().keep_id()?;
-        let bound =
-            bind_endpoints(&*environment.transport, settings.controller_listeners(), security, &environment.control);
+        let bound = bind_endpoints(context, settings.controller_listeners(), security, &environment.control);
         let sockets = match bound.await {
             Err(error) if settings.is_sole_voter() => {
                 tracing::warn!(

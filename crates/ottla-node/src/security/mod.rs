@@ -183,6 +183,11 @@ impl Security {
         self.tls.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.as_ref().ok()?.metrics()))).collect()
     }
 
+    /// The TLS files with which a restart would go wrong, each with its remedy.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        self.tls.values().flatten().filter_map(|tls| tls.problem()).collect()
+    }
+
     /// The days that are left of a certificate.
     pub(crate) fn days_left(&self, expiry: &Expiry) -> f64 {
         expiry.days_left(self.environment.clock.wall())

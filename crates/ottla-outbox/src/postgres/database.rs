@@ -67,7 +67,15 @@ impl Database {
     async fn connect_to_listed(&self) -> Result<Connection<'_>> {
         let mut errors = Vec::new();
         for server in self.in_order(self.url.servers.listed.clone()) {
-            let addresses = self.resolve(server).await.map_err(|error| errors.push(error)).unwrap_or_default();
+            let addresses = self.resolve(server.clone()).await.map_err(|error| errors.push(error)).unwrap_or_default();
+            // The dialer does not wait for a silent address. But the first that accepts may be a standby, or starting.
+            if addresses.len() > 1 && !self.url.servers.is_shuffled {
+                match self.connect_to(&server).await {
+                    Err(error) if error.is_transient() => {}
+                    outcome => return outcome,
+                }
+            }
+
             for address in self.in_order(addresses) {
                 match self.connect_to(&address).await {
                     Err(error) if error.is_transient() => errors.push(error),

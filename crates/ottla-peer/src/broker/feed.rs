@@ -155,8 +155,10 @@ impl Puller {
             // Until a controller is known, `source` is a random number, and so is the node that `reason` names.
             let last_error = self.connections.controllers().contains(&self.source).then_some(reason);
             let addresses = addresses.join(", ");
+            let dns = self.controllers.iter().find_map(|it| self.connections.lookup_problem(&it.endpoint));
             tracing::info!(
                 last_error,
+                dns = dns.map(tracing::field::display),
                 "waiting for cluster metadata from the controllers at {addresses}: start them or, if that is a single node, run `ottla \
                  cluster upgrade` there"
             );

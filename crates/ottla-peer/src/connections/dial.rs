@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ottla_base::BrokerId;
-use ottla_net::transport::{Endpoint, Transport};
-use ottla_net::{Client, ClientOptions, TaskScope, timer};
+use ottla_net::transport::{Endpoint, Transport, connect_within};
+use ottla_net::{Client, ClientOptions, TaskScope};
 
 use crate::messages::{GREETING, HandshakeResponse, Malformed, from_json, to_json};
 use crate::{HandshakeRequest, Identity, LocalNode, Purpose};
@@ -100,8 +100,7 @@ pub(crate) async fn dial(
     let Destination { endpoint, expected } = destination;
     let unreachable = |reason: String| DialError::Unreachable { endpoint: endpoint.clone(), reason };
     let options = ClientOptions { response_bytes_max: REPLY_BYTES_MAX, ..ClientOptions::default() };
-    let connected = timer::timeout(step_max, transport.connect(endpoint)).await;
-    let connected = connected.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
+    let connected = connect_within(transport, endpoint, step_max).await;
     let stream = connected.map_err(|error| match error.kind() {
         ErrorKind::ConnectionRefused => DialError::NotListening { endpoint: endpoint.clone() },
         ErrorKind::PermissionDenied if error.raw_os_error().is_none() => {

@@ -1,8 +1,8 @@
 //! [`Connections`]: this node's connections to others.
 //!
 //! There is one for each purpose and node. It is dialled when a message needs it, by a task that goes on if the message's deadline passes.
-//! After a failure the next attempt waits for a growing pause, and messages fail at once meanwhile. Addresses are names, which are looked
-//! up for each attempt: a restarted container has another IP address.
+//! After a failure the next attempt waits for a growing pause, and messages fail at once meanwhile. Addresses may be names, which
+//! the transport's [`Dialer`](ottla_net::transport::Dialer) looks up.
 
 pub(crate) mod addresses;
 pub(crate) mod dial;
@@ -23,7 +23,7 @@ use futures_util::future::Shared;
 use ottla_base::{BrokerEpoch, BrokerId, Entropy, Incarnation};
 use ottla_metadata::{HistoryPosition, Image};
 use ottla_net::timer::{self, Instant};
-use ottla_net::transport::{BoxFuture, Endpoint, Stream, Transport};
+use ottla_net::transport::{BoxFuture, Endpoint, LookupProblem, Stream, Transport};
 use ottla_net::{Client, TaskScope};
 use ottla_protocol::follower_proof;
 use parking_lot::Mutex;
@@ -171,6 +171,16 @@ impl Connections {
     /// Looks up all addresses of `endpoint`, whose name may stand for several hosts.
     pub(crate) fn resolve(&self, endpoint: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
         self.state.route.transport.resolve(endpoint)
+    }
+
+    /// The trouble with the name of `endpoint`, if there is any.
+    pub(crate) fn lookup_problem(&self, endpoint: &Endpoint) -> Option<LookupProblem> {
+        self.state.route.bare.lookup_problem(endpoint)
+    }
+
+    /// The trouble with the name of the first controller that has any.
+    pub fn controller_lookup_problem(&self) -> Option<LookupProblem> {
+        self.controllers().into_iter().find_map(|node_id| self.lookup_problem(&self.address(node_id)?))
     }
 
     /// This node, once it is introduced.
@@ -332,6 +342,7 @@ impl State {
         let node = self.node.get().ok_or(DialError::NotReady)?;
         let (step_max, begin) = (self.dial_timeouts.lock().of(&destination.endpoint), timer::now());
         let dialled = dial(&*self.route.transport, &self.scope, node, destination, purpose, step_max).await;
+        let dialled = dialled.map_err(|error| self.blame_former_address(&destination.endpoint, error));
         if dialled.is_ok() {
             self.dial_timeouts.lock().on_success(&destination.endpoint, begin.elapsed());
         } else if begin.elapsed() >= step_max {
@@ -349,6 +360,18 @@ impl State {
             Err(error) => tracing::debug!(%error, ?purpose, "failed to connect to node"),
         }
         dialled
+    }
+
+    /// A stopped container loses its name, and another may get its address. A rejection there says nothing about the node.
+    fn blame_former_address(&self, endpoint: &Endpoint, error: DialError) -> DialError {
+        let is_rejection = matches!(error, DialError::Refused { .. } | DialError::Untrusted { .. });
+        match self.route.bare.lookup_problem(endpoint) {
+            Some(problem) if is_rejection && problem.failure.is_some() => {
+                let reason = format!("{problem}; at its last known address: {error}");
+                DialError::Unreachable { endpoint: endpoint.clone(), reason }
+            }
+            _ => error,
+        }
     }
 
     /// Logs a refusal if it is new, and else once a minute.

@@ -37,18 +37,34 @@ pub async fn report_lost_quorum(connections: Connections, node: LocalNode) {
     }
 }
 
-/// The reason why a voter does not answer; `None` if it does.
-async fn absence(connections: &Connections, node_id: BrokerId) -> Option<String> {
-    let Some(endpoint) = connections.address(node_id) else {
-        return Some(format!("voter {node_id} (no address is known: list it in controller.quorum.voters)"));
-    };
-    match timer::timeout(ANSWER_MAX, connections.meet(&endpoint, Some(node_id))).await {
-        Ok(met) => met.err().map(|error| format!("voter {node_id} ({error})")),
-        Err(_) => Some(format!("voter {node_id} ({endpoint} does not respond)")),
-    }
+/// A voter that does not answer.
+struct Absence {
+    /// The voter and the cause, in words.
+    text: String,
+    /// True if its name has no current answer.
+    has_lookup_problem: bool,
 }
 
-fn advice(voters: usize, missing: &[String]) -> String {
+/// `None` if the voter answers.
+async fn absence(connections: &Connections, node_id: BrokerId) -> Option<Absence> {
+    let Some(endpoint) = connections.address(node_id) else {
+        let text = format!("voter {node_id} (no address is known: list it in controller.quorum.voters)");
+        return Some(Absence { text, has_lookup_problem: false });
+    };
+
+    let met = timer::timeout(ANSWER_MAX, connections.meet(&endpoint, Some(node_id))).await;
+    let problem = connections.lookup_problem(&endpoint);
+    let cause = match (met, &problem) {
+        (Ok(Ok(_)), _) => return None,
+        (_, Some(problem)) if !problem.has_address => problem.to_string(),
+        (Ok(Err(error)), _) => error.to_string(),
+        (Err(_), Some(problem)) => format!("{endpoint} does not respond at its last known address, and {problem}"),
+        (Err(_), None) => format!("{endpoint} does not respond"),
+    };
+    Some(Absence { text: format!("voter {node_id} ({cause})"), has_lookup_problem: problem.is_some() })
+}
+
+fn advice(voters: usize, missing: &[Absence]) -> String {
     let majority = voters / 2 + 1;
     if voters.saturating_sub(missing.len()) >= majority {
         return format!(
@@ -56,10 +72,14 @@ fn advice(voters: usize, missing: &[String]) -> String {
              are very slow, raise controller.quorum.election.timeout.ms"
         );
     }
+
+    // A stopped container has no name either.
+    let has_lookup_problem = missing.iter().any(|absence| absence.has_lookup_problem);
+    let check_dns = if has_lookup_problem { "if they are running, check DNS; otherwise " } else { "" };
     format!(
-        "the quorum needs {majority} of the {voters} voters, and there is no connection to {}; start them or, if they are permanently \
-         lost, stop this node and run `ottla quorum recover`, which can lose recent metadata changes",
-        listed(missing)
+        "the quorum needs {majority} of the {voters} voters, and there is no connection to {}; {check_dns}start them or, if they are \
+         permanently lost, stop this node and run `ottla quorum recover`, which can lose recent metadata changes",
+        listed(missing.iter().map(|absence| &absence.text))
     )
 }
 
@@ -69,7 +89,7 @@ mod tests {
 
     #[test]
     fn recovery_is_advised_only_without_a_majority() {
-        let missing = ["voter 2 (down)".to_owned(), "voter 3 (down)".to_owned()];
+        let missing = [2, 3].map(|id| Absence { text: format!("voter {id} (down)"), has_lookup_problem: false });
         assert!(!advice(3, &missing[..1]).contains("recover"));
         assert!(advice(3, &missing).contains("no connection to voter 2 (down) and voter 3 (down); start them"));
         assert!(advice(3, &missing).contains("`ottla quorum recover`"));

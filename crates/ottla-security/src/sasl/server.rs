@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ottla_base::{Clock, CollectMap as _, Entropy, Lane, OsEntropy, SystemClock, ThreadWorkers, Workers};
 use ottla_metadata::{Image, ScramCredential, ScramMechanism};
-use ottla_net::transport::{TcpTransport, Transport};
+use ottla_net::transport::{Dialer, Transport};
 use ottla_net::{Service, TaskScope, offload};
 use ottla_settings::{BrokerSettings, Layers, Properties};
 use tokio::sync::{Semaphore, watch};
@@ -64,7 +64,7 @@ impl Seams {
             clock: Arc::new(SystemClock::new()),
             entropy: Arc::new(OsEntropy),
             workers: Arc::new(ThreadWorkers::new(1)),
-            transport: Arc::new(TcpTransport),
+            transport: Arc::new(Dialer::of_system()),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! [`ListenerTls`]: the TLS of one listener's name: for the connections that a node accepts there, and for those that it opens to that
 //! listener of other nodes.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -80,6 +81,8 @@ pub struct ListenerTls {
     loaded: ArcSwap<Loaded>,
     connector: Option<Connector>,
     reload_error: Mutex<Option<Error>>,
+    /// The obstacle to a restart, and whether the reload before the last one has found one too.
+    problem: Mutex<Option<(String, bool)>>,
     jobs: Arc<Semaphore>,
     accepted: AtomicU64,
     refused: AtomicU64,
@@ -216,6 +219,7 @@ impl ListenerTls {
             connector: loaded.client.clone().map(Connector::new),
             loaded: ArcSwap::from_pointee(loaded),
             reload_error: Mutex::default(),
+            problem: Mutex::default(),
             jobs: Arc::new(Semaphore::new(JOBS_MAX)),
             accepted: AtomicU64::new(0),
             refused: AtomicU64::new(0),
@@ -234,6 +238,8 @@ impl ListenerTls {
     /// `has_others` takes none that would cut it off from them. Waits for the disk. For one caller at a time.
     pub fn reload(&self, layers: &Layers, has_others: bool) {
         let error = self.try_reload(layers, has_others).err();
+        self.note_problem(self.restart_problem(layers, error.as_ref()));
+
         let before = std::mem::replace(&mut *self.reload_error.lock(), error.clone());
         if let Some(error) = error.filter(|error| before.as_ref() != Some(error)) {
             tracing::warn!(
@@ -242,6 +248,35 @@ impl ListenerTls {
                 "failed to reload TLS certificates; keeping the previous ones: {error}"
             );
         }
+    }
+
+    /// The health problem of files with which a restart would go wrong, with its remedy. It takes two reloads in a row, because the files
+    /// of a renewal do not change in one moment.
+    pub fn problem(&self) -> Option<String> {
+        self.problem.lock().clone().and_then(|(problem, is_lasting)| is_lasting.then_some(problem))
+    }
+
+    fn note_problem(&self, found: Option<String>) {
+        let mut problem = self.problem.lock();
+        let is_lasting = problem.is_some();
+        *problem = found.map(|found| (found, is_lasting));
+    }
+
+    fn restart_problem(&self, layers: &Layers, reload_error: Option<&Error>) -> Option<String> {
+        let listener = &self.usage.listener;
+        if let Some(error) = reload_error {
+            return Some(format!(
+                "the changed TLS files of listener {listener} were rejected ({error}): correct them before the node restarts, because it \
+                 would then use them or fail to start"
+            ));
+        }
+
+        // A node starts before it has its dynamic settings.
+        let error = self.usage.read(&layers.with_broker_configs(&BTreeMap::new())).err()?;
+        Some(format!(
+            "the node could not restart, because the static TLS settings of listener {listener} are unusable ({error}): restore their \
+             files, or copy the dynamic settings into the configuration file"
+        ))
     }
 
     fn try_reload(&self, layers: &Layers, has_others: bool) -> Result<(), Error> {

@@ -241,9 +241,24 @@ fn a_new_ca_that_comes_with_its_certificate_takes_two_reloads() {
     let next = layers(&node(&new.issue("node", &["kafka.test"], 3000), &[&old, &new]));
     let has_failed = [(); 2].map(|()| {
         listener.reload(&next, true);
+        assert_eq!(listener.problem(), None, "a renewal is no health problem");
         listener.metrics().reload_error.is_some()
     });
     assert_eq!(has_failed, [true, false]);
+}
+
+#[test]
+fn files_that_stay_rejected_are_a_health_problem() {
+    let [current, of_new_ca] = [(); 2].map(|()| {
+        let authority = Authority::new();
+        node(&authority.issue("node", &["kafka.test"], 3000), &[&authority])
+    });
+    let listener = listener(&current).unwrap();
+    let is_problem = [&of_new_ca, &of_new_ca, &current].map(|settings| {
+        listener.reload(&layers(settings), true);
+        listener.problem().is_some_and(|problem| problem.contains("listener SSL were rejected"))
+    });
+    assert_eq!(is_problem, [false, true, false]);
 }
 
 #[test]

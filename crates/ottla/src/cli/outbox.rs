@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use ottla_base::OsEntropy;
 use ottla_client::Topics;
 use ottla_net::TaskScope;
-use ottla_net::transport::{TcpTransport, Transport};
+use ottla_net::transport::{Dialer, TcpTransport, bind_dual_stack};
 use ottla_outbox::{ColumnNames, Database, DatabaseUrl, Error, Options, Relay, TableName};
 use tokio::runtime::Handle;
 
@@ -173,10 +173,11 @@ async fn relay(run: &Run, session: &Session) -> anyhow::Result<()> {
     let scope = TaskScope::new("outbox", Handle::current(), Arc::new(OsEntropy));
     let url = DatabaseUrl::parse(&run.url, variable)?;
     let database =
-        Database::new(url, run.password_file.clone(), session.timeout(), Arc::new(TcpTransport), scope.clone());
+        Database::new(url, run.password_file.clone(), session.timeout(), Arc::new(Dialer::of_system()), scope.clone());
     let relay = Relay::new(database, run.options());
     if let Some(address) = run.metrics {
-        let listener = TcpTransport.bind(address).with_context(|| format!("listen on {address} for --metrics"))?;
+        let listener =
+            bind_dual_stack(&TcpTransport, address).with_context(|| format!("listen on {address} for --metrics"))?;
         tracing::info!("serving http://{}/metrics", listener.local_address());
         relay.metrics().serve(listener, &scope);
     }

@@ -17,6 +17,13 @@ pub(super) const CODES: &[Explanation] = &[
         page: None,
     },
     Explanation {
+        code: "dns-lookup-failed",
+        meaning: "This node cannot look up the name of a running broker. It uses the last known address for up to a \
+                  day, but a restart forgets that.",
+        remedy: "Repair this node's name servers, or the broker's `advertised.listeners`. Until then, restart no node.",
+        page: Some("operating/cluster.md#dns"),
+    },
+    Explanation {
         code: "no-active-controller",
         meaning: "This controller cannot reach a majority of the voters. Existing leaders keep serving, but metadata \
                   cannot change and no leader can be elected.",

@@ -16,14 +16,15 @@ mod stream;
 mod tests;
 
 use std::fmt;
-use std::future::ready;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::Entropy;
 
 use super::{BoxFuture, Endpoint, Listener, Stream, Transport};
+use crate::timer;
 pub use link::LinkFault;
 use state::Shared;
 use stream::{SimListener, connect};
@@ -47,6 +48,15 @@ impl Default for SimOptions {
     }
 }
 
+/// The way in which the lookups of one host go wrong. The default is no fault.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DnsFault {
+    /// The time that each lookup takes.
+    pub delay: Duration,
+    /// True if it then fails.
+    pub fails: bool,
+}
+
 /// A network of simulated hosts. Clones share it.
 #[derive(Clone)]
 pub struct SimNetwork {
@@ -65,9 +75,14 @@ impl SimNetwork {
         SimTransport { shared: self.shared.clone(), address }
     }
 
-    /// Adds an address to a name that stands for several hosts. Connections to the name go to the first.
+    /// Adds an address to a name that stands for several hosts. Without a [`Dialer`](super::Dialer), connections go to the first.
     pub fn add_to_name(&self, name: &str, address: IpAddr) {
         self.shared.with(|state, _| state.add_to_name(name, address));
+    }
+
+    /// Gives `fault` to the lookups that `host` begins from now on.
+    pub fn set_dns_fault(&self, host: IpAddr, fault: DnsFault) {
+        self.shared.with(|state, _| state.dns_faults.insert(host, fault));
     }
 
     /// Holds back the bytes from `from` to `to`: those sent from now on and those that have not arrived yet. The other direction stays as
@@ -149,9 +164,19 @@ impl Transport for SimTransport {
     }
 
     fn resolve(&self, peer: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
-        let found = self.shared.with(|state, _| state.resolve_all(&peer.host));
-        let port = peer.port;
-        Box::pin(ready(found.map(|found| found.into_iter().map(|address| SocketAddr::new(address, port)).collect())))
+        let fault = self.shared.with(|state, _| state.dns_faults.get(&self.address).copied().unwrap_or_default());
+        let found = match fault.fails {
+            true => Err(io::Error::new(io::ErrorKind::HostUnreachable, "no name server responds")),
+            false => self.shared.with(|state, _| state.resolve_all(&peer.host)),
+        };
+
+        let (port, ends_at) = (peer.port, timer::now() + fault.delay);
+        Box::pin(async move {
+            if timer::now() < ends_at {
+                timer::sleep_until(ends_at).await;
+            }
+            Ok(found?.into_iter().map(|address| SocketAddr::new(address, port)).collect())
+        })
     }
 }
 

@@ -11,9 +11,9 @@ use bytes::Bytes;
 use ottla_base::Entropy;
 use parking_lot::Mutex;
 
-use super::SimOptions;
 use super::link::{Link, LinkFault};
 use super::pipe::{Payload, Pipe};
+use super::{DnsFault, SimOptions};
 use crate::timer::{self, Instant};
 
 /// The most connections that wait to be accepted at one address. Further ones are refused.
@@ -31,6 +31,8 @@ pub(super) struct State {
     options: SimOptions,
     entropy: Arc<dyn Entropy>,
     names: BTreeMap<String, Vec<IpAddr>>,
+    /// By the host that looks up.
+    pub(super) dns_faults: BTreeMap<IpAddr, DnsFault>,
     links: BTreeMap<(IpAddr, IpAddr), Link>,
     /// By host and listening address.
     listeners: BTreeMap<(IpAddr, SocketAddr), ListenerState>,
@@ -83,6 +85,7 @@ impl Shared {
             options,
             entropy,
             names: BTreeMap::new(),
+            dns_faults: BTreeMap::new(),
             links: BTreeMap::new(),
             listeners: BTreeMap::new(),
             connections: BTreeMap::new(),

@@ -34,8 +34,6 @@ const NAME_PATIENCE: Duration = Duration::from_secs(10);
 /// The time for which voters with a `cluster.id` wait before they found a quorum. A broker of an earlier cluster with that id has greeted
 /// one of them by then.
 const BROKER_PATIENCE: Duration = Duration::from_secs(1);
-/// The longest time to look up a name.
-const RESOLVE_MAX: Duration = Duration::from_secs(1);
 
 /// A voter, as the settings name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,8 +154,13 @@ async fn ask(
     }
     let mut asked = vec![voter.clone()];
     if voter.node_id.is_none() {
-        let found = timer::timeout(RESOLVE_MAX, connections.resolve(&voter.endpoint)).await;
-        let mut found = found.ok().and_then(Result::ok).unwrap_or_default();
+        // A slow lookup is awaited, and an earlier answer is not used: a part of the hosts would bootstrap a cluster of their own.
+        let mut found = connections.resolve(&voter.endpoint).await.unwrap_or_default();
+        if let Some(problem) = connections.lookup_problem(&voter.endpoint).filter(|it| it.failure.is_some()) {
+            let error = DialError::Unreachable { endpoint: voter.endpoint.clone(), reason: problem.to_string() };
+            return vec![(voter.clone(), Err(error))];
+        }
+
         // A host may have an address of either kind, and listen at one.
         let is_ipv4 = found.first().is_some_and(SocketAddr::is_ipv4);
         found.retain(|address| address.is_ipv4() == is_ipv4);

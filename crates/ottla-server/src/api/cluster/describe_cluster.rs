@@ -70,6 +70,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     if call.rights.allows(AclOperation::DescribeConfigs, Resource::CLUSTER) {
         problems.0.extend(problems::of_settings(broker.settings(), &broker.config.layers()));
         problems.0.extend_from_slice(broker.config.layers().deletion_problems());
+        problems.0.extend(broker.node_problems.service().iter().flat_map(|node| node.problems()));
     }
     if call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
         problems.0.extend(paused_deletion_problem(&image, broker.own_clock().wall()));

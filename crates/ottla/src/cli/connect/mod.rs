@@ -15,7 +15,7 @@ use anyhow::{Context, bail};
 use ottla_admin::{Admin, Options};
 use ottla_base::OsEntropy;
 use ottla_net::TaskScope;
-use ottla_net::transport::{Endpoint, TcpTransport};
+use ottla_net::transport::{Dialer, Endpoint};
 use tokio::runtime::{Builder, Runtime};
 
 use self::client_settings::ClientSettings;
@@ -90,7 +90,7 @@ impl Connect {
         let settings = self.client_settings.clone().map_or_else(read, Ok)?;
         let uses_sasl = settings.security_protocol().starts_with("SASL");
         let options = Options { timeout, uses_sasl, ..Options::new(self.bootstrap(&settings)?) };
-        let admin = Admin::new(settings.security()?.wrap(Arc::new(TcpTransport)), options, scope);
+        let admin = Admin::new(settings.security()?.wrap(Arc::new(Dialer::of_system())), options, scope);
         Ok((runtime, Session { admin, settings }))
     }
 

@@ -9,7 +9,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use ottla_admin::schemas::{Archive, ArchivedSubject, ArchivedVersion};
 use ottla_client::Retry;
-use ottla_net::transport::TcpTransport;
+use ottla_net::transport::Dialer;
 use ottla_protocol::registry::{Config, Level, Mode};
 use ottla_security::tls::Connector;
 use ottla_security::web::{Request, Response, Web};
@@ -47,6 +47,7 @@ pub(super) type Dropped = BTreeMap<&'static str, Vec<String>>;
 /// Another registry.
 pub(super) struct Source {
     web: Web,
+    dialer: Dialer,
     authorization: Option<String>,
 }
 
@@ -81,7 +82,7 @@ impl Source {
         if let Some(error) = web.tls_error() {
             bail!("check --ca-file: {error}");
         }
-        Ok(Source { web, authorization })
+        Ok(Source { web, dialer: Dialer::of_system(), authorization })
     }
 
     /// Reads all subjects and settings.
@@ -181,7 +182,7 @@ impl Source {
             expected_errors: &[400, 401, 403, 404, 405, 422],
             response_bytes_max: RESPONSE_BYTES_MAX,
         };
-        self.web.send(&TcpTransport, &request).await
+        self.web.send(&self.dialer, &request).await
     }
 }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use ottla_base::{OsEntropy, SystemClock, ThreadWorkers};
 use ottla_net::timer;
-use ottla_net::transport::TcpTransport;
+use ottla_net::transport::Dialer;
 use ottla_node::{DataThreads, Environment, ListenError, Node};
 use ottla_settings::{Configuration, ConfigurationReader, MirrorSource, SecurityProtocol, Warning};
 use ottla_storage::OpenError;
@@ -158,7 +158,7 @@ pub(super) fn in_environment<T>(
         loggers: None,
         configuration_reader: None,
         store: None,
-        transport: Arc::new(TcpTransport),
+        transport: Arc::new(Dialer::of_system()),
         data: data.handles(),
         on_demand: data.starter(),
         control: control.handle().clone(),
@@ -285,7 +285,7 @@ mod tests {
     /// The settings are checked for that, but two host names can lead to one address.
     #[tokio::test]
     async fn an_address_of_another_listener_of_this_node_blames_the_settings() {
-        let listener = TcpTransport.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let listener = Dialer::of_system().bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = listener.local_address();
         let setting = "listeners=B://this-machine:1".to_owned();
         let error = explain_conflict(ListenError { address, setting, source: io::ErrorKind::AddrInUse.into() }.into());

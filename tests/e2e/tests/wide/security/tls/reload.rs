@@ -3,12 +3,17 @@
 use std::fs;
 
 use testkit::certificates::Authority;
-use testkit::{KafkaTools, TlsClient, wait};
+use testkit::{KafkaTools, Page, TlsClient, wait};
 
 use super::Node;
 
 const DAYS: &str = r#"ottla_tls_certificate_expiry_days{listener="SSL",store="keystore"}"#;
 const FAILED: &str = r#"ottla_tls_reload_failed{listener="SSL"}"#;
+
+fn wait_for_problem(node: &Node, problem: &str) {
+    let health = || Page::get(node.broker.admin_address(), "/healthz").ok();
+    wait::until(problem, || health().filter(|page| page.body.contains(problem)));
+}
 
 #[test]
 fn a_changed_file_is_taken_unless_it_is_bad() {
@@ -22,6 +27,7 @@ fn a_changed_file_is_taken_unless_it_is_bad() {
     node.broker.wait_for_log("node.pem: it is truncated or corrupt");
     assert!(node.connect("SSL", &old).is_ok());
     assert_eq!((node.metric(FAILED), node.metric(DAYS).round()), (1.0, 365.0));
+    wait_for_problem(&node, "the changed TLS files of listener SSL were rejected");
 
     fs::copy(next.issue_for("node", &["127.0.0.1"], 30).keystore, &file).unwrap();
     node.broker.wait_for_log("a certificate in the keystore expires within 30 days");
@@ -51,4 +57,7 @@ fn kafka_configs_names_another_file_which_outlasts_a_restart() {
     wait::until("the new certificate is shown", || node.connect("SSL", &new).ok());
     node.broker.stop().and_then(|()| node.broker.start()).unwrap();
     assert!(node.connect("SSL", &new).is_ok());
+
+    fs::remove_file(node.authority.issue("node").keystore).unwrap();
+    wait_for_problem(&node, "the node could not restart");
 }

@@ -1,7 +1,7 @@
 //! Simulation of whole nodes with faults, in one thread and from one seed.
 //!
 //! - `world.rs`: the nodes, the network and the clients' hosts. `node.rs`: a real node on simulated seams, whose power can be cut.
-//!   `clock.rs`, `workers.rs`: the simulated clock and workers. `climate.rs`: slow disks and distance.
+//!   `clock.rs`, `workers.rs`: the simulated clock and workers. `climate.rs`: slow disks and distance. `names.rs`: host names.
 //! - `options.rs`: settings, workload and faults, as the seed chooses them. `client/`: the clients. `nemesis/`: fault injection.
 //! - `group_options.rs`, `group_run.rs`, `group_finale.rs`, `group_ledger.rs`: the same for groups: their options and clients, the
 //!   behaviour that they must show after the last fault, and their history.
@@ -30,6 +30,7 @@ mod group_run;
 mod invariants;
 mod journal;
 mod mirror;
+mod names;
 mod nemesis;
 mod node;
 mod options;

@@ -10,7 +10,7 @@ use anyhow::Context;
 use ottla_backup::store::Store;
 use ottla_base::{Entropy, PartitionIndex, SeededEntropy, TopicName, TopicPartition};
 use ottla_net::timer;
-use ottla_net::transport::{SimNetwork, SimTransport};
+use ottla_net::transport::{Dialer, SimNetwork, SimTransport};
 use ottla_node::{
     Environment, Node, RebuildOptions, RuntimeStarter, rebuild_metadata, recover_quorum, salvage_partition,
 };
@@ -20,6 +20,7 @@ use ottla_storage::disk::sim::SimDisk;
 use tokio::runtime::Handle;
 
 use crate::clock::SimClock;
+use crate::names;
 use crate::workers::SimWorkers;
 
 /// The port of every node. Each node has its own address.
@@ -88,7 +89,7 @@ impl SimNode {
         options: NodeOptions,
         entropy: SeededEntropy,
     ) -> SimNode {
-        let transport = network.host(&format!("node-{address}"), address);
+        let transport = network.host(&names::of(address), address);
         let (network, workers, starting, running) = (network.clone(), None, None, None);
         SimNode { network, transport, entropy, clock, options, disk, workers, starting, running, store: None }
     }
@@ -217,7 +218,7 @@ impl SimNode {
             loggers: None,
             configuration_reader: None,
             store: self.store.clone(),
-            transport: Arc::new(self.transport.clone()),
+            transport: Arc::new(Dialer::over(self.transport.clone())),
             data: Arc::new([Handle::current(), Handle::current()]),
             on_demand: RuntimeStarter::of(Handle::current()),
             control: Handle::current(),

@@ -29,6 +29,8 @@ pub struct Options {
     pub nodes: u8,
     /// The network between clients and nodes.
     pub network: NetworkOptions,
+    /// True if the nodes of a cluster know each other by name. Names then have silent addresses, and lookups are slow or fail at times.
+    pub has_names: bool,
     /// The disk of each node.
     pub disk: DiskOptions,
     /// The options of each node.
@@ -117,6 +119,7 @@ impl Options {
         Options {
             nodes: 1,
             network: NetworkOptions::default(),
+            has_names: false,
             disk: DiskOptions { capacity: Some(DISK_BYTES), ..DiskOptions::default() },
             node: NodeOptions::default(),
             topics: Vec::new(),
@@ -201,6 +204,7 @@ impl Options {
         Options {
             nodes,
             network,
+            has_names: false,
             disk,
             node: NodeOptions {
                 settings,

@@ -38,7 +38,7 @@ use crate::storage::{self, StorageRun};
 use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
-use crate::{accidents, backup, balancing_run, mirror, power_cut, stored, tiering, verdict};
+use crate::{accidents, backup, balancing_run, mirror, names, power_cut, stored, tiering, verdict};
 
 /// Time after the last fault within which every client must have been served.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
@@ -191,6 +191,9 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             options.add_storage_faults(seed, &entropy);
         } else {
             Climate::draw(seed, &entropy).apply(&mut options);
+        }
+        if options.storage.is_none() && !matches!(workload.kind, Kind::PowerCut | Kind::PowerCutWithLoss) {
+            options.has_names = names::are_used(seed);
         }
         if is_tiered {
             options.add_tiering(&entropy);

@@ -102,7 +102,12 @@ impl World {
         let nodes = (1..=options.nodes).map(machine).collect();
         let clients = TaskScope::new("clients", Handle::current(), Arc::new(entropy.fork()));
         let clock = Arc::new(SimClock::new());
-        World { options, nodes, network, clock, journal, clients, entropy, store: None, subnet, client_count: 0 }
+        let mut world =
+            World { options, nodes, network, clock, journal, clients, entropy, store: None, subnet, client_count: 0 };
+        if world.options.has_names && world.options.nodes > 1 {
+            world.use_names();
+        }
+        world
     }
 
     /// The first node, for worlds that have only one.

@@ -76,6 +76,7 @@ pub(crate) async fn run(seed: u64, Workload { kind, nodes }: Workload, prints: b
     let mut options = Options::draw_with_transactions(&entropy, nodes);
     let climate = Climate::draw(seed, &entropy);
     climate.apply(&mut options);
+    options.has_names = crate::names::are_used(seed);
     // Longer pauses leave time for complete points.
     options.fault_pause_max = (options.fault_pause_max * one_of(&entropy, &[1, 3])).min(Duration::from_secs(12));
     options.node.settings.extend([

@@ -8,6 +8,7 @@ use anyhow::Context as _;
 use futures_util::future::try_join_all;
 use ottla_admin::backup::{CallError, RestoreRequest};
 use ottla_admin::{Admin, Error};
+use ottla_net::transport::Dialer;
 use ottla_net::{TaskScope, timer};
 use tokio::runtime::Handle;
 
@@ -37,7 +38,7 @@ impl Site {
         let options = ottla_admin::Options::new(cluster.nodes().iter().map(Connection::peer).collect());
         let scope = TaskScope::new("operator", Handle::current(), Arc::new(world.entropy.fork()));
         let host = cluster.nodes()[0].host().clone();
-        Site { operator: host.address(), admin: Admin::new(Arc::new(host), options, scope), world, store }
+        Site { operator: host.address(), admin: Admin::new(Arc::new(Dialer::over(host)), options, scope), world, store }
     }
 
     pub(super) async fn start(&mut self) -> anyhow::Result<()> {

@@ -64,9 +64,10 @@ impl ClusterClient {
         &self.nodes
     }
 
-    /// The index of the node at `address`.
-    pub(crate) fn node_at(&self, address: &SocketAddr) -> Option<usize> {
-        self.nodes.iter().position(|node| node.peer() == (*address).into())
+    /// The index of the node that advertises `host` and `port`.
+    pub(crate) fn node_at(&self, host: &str, port: i32) -> Option<usize> {
+        let address = SocketAddr::new(crate::names::address(host)?, u16::try_from(port).ok()?);
+        self.nodes.iter().position(|node| node.peer() == address.into())
     }
 
     /// The open connection to a node, after connecting if necessary. Returns `None` if the node cannot be reached now.
@@ -166,8 +167,7 @@ impl ClusterClient {
     fn learn(&mut self, topic: &str, said_by: usize, response: &MetadataResponse) {
         let node_of = |broker_id: i32| {
             let broker = response.brokers.iter().find(|broker| broker.node_id.0 == broker_id)?;
-            let address = SocketAddr::new(broker.host.parse().ok()?, u16::try_from(broker.port).ok()?);
-            self.node_at(&address)
+            self.node_at(&broker.host, broker.port)
         };
         let mut learnt = Vec::new();
         for found in &response.topics {

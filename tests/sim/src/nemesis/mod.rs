@@ -17,7 +17,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, select_all};
 use ottla_base::{BrokerId, Entropy, Lane, SeededEntropy};
 use ottla_net::timer;
-use ottla_net::transport::{LinkFault, SimNetwork};
+use ottla_net::transport::{DnsFault, LinkFault, SimNetwork};
 use ottla_storage::disk::sim::SyncFault;
 use ottla_storage::disk::{Disk, EntryKind};
 
@@ -52,6 +52,9 @@ const STOP_MAX: Duration = Duration::from_secs(20);
 /// The maximum duration of a fault that has to be ended, in milliseconds.
 const FAULT_MS_MAX: u64 = 8000;
 
+/// The maximum duration of a fault of DNS, in milliseconds. It overlaps several other faults.
+const DNS_FAULT_MS_MAX: u64 = 20_000;
+
 /// The maximum time for which a machine is down, in milliseconds.
 const DOWN_MS_MAX: u64 = 3000;
 
@@ -69,6 +72,7 @@ enum PlannedAction {
     GrantRoom(usize),
     Heal(IpAddr, IpAddr),
     SpeedUp(IpAddr, IpAddr),
+    RepairDns(IpAddr),
 }
 
 /// The fault injector of one world.
@@ -140,6 +144,7 @@ impl Nemesis {
             for peer in self.clients.iter().chain(&nodes[..index]) {
                 heal_link(&world.network, *peer, *address);
             }
+            world.network.set_dns_fault(*address, DnsFault::default());
             let node = &mut world.nodes[index];
             node.clock().set_skew_ms(0);
             world.journal.clock_set(index, 0);
@@ -247,10 +252,33 @@ impl Nemesis {
                 world.network.heal(from, to);
             }
             PlannedAction::SpeedUp(from, to) => world.network.set_rate(from, to, None),
+            PlannedAction::RepairDns(node) => {
+                world.journal.trace(format_args!("{node}: DNS works again"));
+                world.network.set_dns_fault(node, DnsFault::default());
+            }
+        }
+    }
+
+    /// Has the lookups of one node or of all be slow, fail, or both.
+    fn disturb_dns(&mut self, world: &World) {
+        let delay = Duration::from_millis([0, 300, 5000, 12_000][self.entropy.below(4) as usize]);
+        let fault = DnsFault { delay, fails: delay.is_zero() || self.entropy.one_in(3) };
+        let lasts = Duration::from_millis(1 + self.entropy.below(DNS_FAULT_MS_MAX));
+
+        let one = self.entropy.below(world.nodes.len() as u64) as usize;
+        let nodes = if self.entropy.one_in(2) { &world.nodes[..] } else { &world.nodes[one..=one] };
+        for node in nodes.iter().map(|node| node.address().ip()) {
+            world.journal.trace(format_args!("{node}: {fault:?}"));
+            world.network.set_dns_fault(node, fault);
+            self.plan(world, lasts, PlannedAction::RepairDns(node));
         }
     }
 
     async fn inject_any(&mut self, world: &mut World) {
+        if world.options.has_names && self.entropy.one_in(3) {
+            self.disturb_dns(world);
+        }
+
         let node = self.entropy.below(world.nodes.len() as u64) as usize;
         let fault = self.faults[self.entropy.below(self.faults.len() as u64) as usize];
         self.inject(world, node, fault).await;

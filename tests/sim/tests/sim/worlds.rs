@@ -20,7 +20,7 @@ const COMMON_SEEDS: [u64; 2] = [0, 1];
 const SEEDS_FOR_ALL_FEATURES: usize = 10;
 
 /// Makes two tests of each row. The fixed seeds are the common ones, those that have found a bug, and those that a planted bug
-/// needs besides. The `first` seeds are enough to use every feature of the world.
+/// needs besides or that have host names. The `first` seeds are enough to use every feature of the world.
 macro_rules! worlds {
     ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found:expr, planted $planted:expr, first $first:literal;)+) => {
         mod fixed_seeds {
@@ -46,7 +46,7 @@ macro_rules! worlds {
 worlds! {
     node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], planted [4, 69], first 40;
     node_groups: Groups on 1, found_bugs [], planted [2], first 40;
-    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], planted [], first 4;
+    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], planted [8], first 4;
     cluster_groups: Groups on 3, found_bugs [277, 297], planted [], first 3;
     cluster_moves: Moves on 4, found_bugs [15, 46], planted [], first 2;
     cluster_balancing: Balancing on 4, found_bugs [90], planted [], first 4;
@@ -58,7 +58,7 @@ worlds! {
     cluster_streams: Streams on 3, found_bugs [], planted [], first 5;
     cluster_registry: Registry on 3, found_bugs [7, 11], planted [14], first 2;
     clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], planted [], first 5;
-    clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [], first 5;
+    clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [8], first 5;
     clusters_tiering: Tiering on 3, found_bugs [12], planted [], first 20;
     node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], planted [9], first 4;
     power_cut: PowerCut on 3, found_bugs [62], planted [], first 10;

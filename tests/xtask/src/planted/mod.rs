@@ -101,6 +101,10 @@ const PLANTED: &[(&str, Judge)] = &[
     ("manifest-written-once", Judge::Unit { package: "ottla-storage", module: "manifest::tests" }),
     ("unclean-loss-unreported", Judge::World { name: "cluster_accidents" }),
     ("snapshot-without-acls", Judge::World { name: "cluster_accidents" }),
+    (
+        "dialer-forgets-last-answer",
+        Judge::Script { test: "whatever_dns_does", verdict: "DNS has stopped the failover" },
+    ),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("tasks-before-high-watermark", Judge::Script { test: "of_a_streams_group", verdict: "assignment was taken back" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),

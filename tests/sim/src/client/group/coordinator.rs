@@ -134,7 +134,7 @@ impl Coordinator {
         };
         let address = format!("{}:{port}", &**host);
         self.check_error_code(code, "FindCoordinator")?;
-        self.node = address.parse().ok().and_then(|address| self.context.cluster.node_at(&address));
+        self.node = self.context.cluster.node_at(host, port);
         self.node.ok_or_else(|| {
             self.context.journal.violation(format_args!("the coordinator is at {address}, where no node is"));
             Refusal::NotNow

@@ -28,5 +28,5 @@ pub(crate) async fn find_coordinator(cluster: &mut ClusterClient, subject: &Subj
     };
     let request = FindCoordinatorRequest::default().with_key_type(key_type).with_key(text(key));
     let found = cluster.call(VERSION, &request, RESPONSE_TIMEOUT).await.ok().filter(|found| found.error_code == 0)?;
-    cluster.node_at(&format!("{}:{}", &*found.host, found.port).parse().ok()?)
+    cluster.node_at(&found.host, found.port)
 }

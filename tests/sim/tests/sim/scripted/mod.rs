@@ -8,6 +8,7 @@ mod controllers;
 mod disks;
 mod last_copies;
 mod leaders;
+mod names;
 mod new_topics;
 mod newcomers;
 mod recovery;

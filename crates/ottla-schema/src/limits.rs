@@ -25,6 +25,9 @@ pub const INCOMPATIBILITIES_MAX: usize = 20;
 /// The longest JSON that a record is decoded to, in bytes.
 pub const JSON_BYTES_MAX: usize = 16 << 20;
 
+/// The memory of a parsed schema that checks records, for each byte of its texts.
+pub const PARSED_BYTES_PER_BYTE: usize = 64;
+
 /// The steps of an [`Allowance`](crate::Allowance): those that any has, those for each byte of its records, and the most in all.
 /// A step is about one look at a value or a character, so the most take a few seconds.
 pub(crate) const FREE_STEPS: usize = 10_000_000;

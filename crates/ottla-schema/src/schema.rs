@@ -4,7 +4,7 @@ use std::fmt;
 
 use ottla_protocol::registry::{Format, Resolved};
 
-use crate::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX, TEXT_BYTES_MAX};
+use crate::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX, PARSED_BYTES_PER_BYTE, TEXT_BYTES_MAX};
 use crate::wire::Framed;
 use crate::{Allowance, avro, json, protobuf};
 
@@ -69,6 +69,15 @@ impl Schema {
             Format::Protobuf => Parsed::Protobuf(protobuf::Schema::parse(text, imports)?),
             Format::Json => Parsed::Json(json::Schema::parse(text, imports)?),
         }))
+    }
+
+    /// An estimate of the memory that [`Schema::parse`] and the first check of a record take, in bytes.
+    pub fn bytes_to_parse(format: Format, text: &str, imports: &[(String, String)]) -> usize {
+        let texts = imports.iter().map(|(_, text)| text.as_str()).chain([text]);
+        match format {
+            Format::Protobuf => texts.map(protobuf::bytes_to_parse).sum(),
+            Format::Avro | Format::Json => texts.map(|text| text.len() * PARSED_BYTES_PER_BYTE).sum(),
+        }
     }
 
     /// Parses a schema as the registry returns it.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_base::{Clock, Instant};
+use ottla_base::{Clock, Instant, memory};
 use ottla_coordinator::registry::{Baseline, Digest, Findings, Inputs, Parsed, SchemaEntry, Step};
 use ottla_protocol::registry::{Definition, Error, ErrorKind, Level};
 use ottla_schema::Schema;
@@ -76,6 +76,8 @@ impl<'a> Analysis<'a> {
 }
 
 fn parse(definition: &Definition, inputs: &Inputs, imports: &[(String, String)]) -> Result<(Schema, Parsed), String> {
+    check_memory(Schema::bytes_to_parse(definition.format, &definition.text, imports), memory::limit())?;
+
     let parse = |text: &str| Schema::parse(definition.format, text, imports).map_err(|error| error.to_string());
     let digest = |schema: &Schema| Digest::of_identity(definition, &schema.identity());
     let mut schema = parse(&definition.text)?;
@@ -90,6 +92,16 @@ fn parse(definition: &Definition, inputs: &Inputs, imports: &[(String, String)])
         ..=TEXT_BYTES_MAX => Ok((schema, parsed)),
         len => Err(format!("the schema has {len} bytes as it is stored, and the limit is {TEXT_BYTES_MAX}")),
     }
+}
+
+/// A submitted schema may take half of the node's memory. Stored ones are not held to this, so that their records stay readable.
+fn check_memory(bytes: usize, node_bytes: Option<u64>) -> Result<(), String> {
+    let Some(node_bytes) = node_bytes.filter(|node_bytes| bytes as u64 > node_bytes / 2) else { return Ok(()) };
+    Err(format!(
+        "the schema takes about {} MiB to parse, more than half of the node's memory limit of {} MiB: split it, or raise that limit",
+        bytes >> 20,
+        node_bytes >> 20
+    ))
 }
 
 /// A sentence for each incompatibility between `new` and version `number`, in the directions of `level`.
@@ -118,4 +130,21 @@ fn shortened(mut sentence: String) -> String {
         sentence.replace_range(sentence.floor_char_boundary(SENTENCE_BYTES_MAX).., "...");
     }
     sentence
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::registry::Format;
+
+    use super::*;
+
+    #[test]
+    fn a_small_node_rejects_many_declarations_but_not_long_comments() {
+        let fits = |text: &str, mib: Option<u64>| {
+            check_memory(Schema::bytes_to_parse(Format::Protobuf, text, &[]), mib.map(|mib| mib << 20)).is_ok()
+        };
+        let fields = "int32 a = 1;".repeat(60_000);
+        assert_eq!([Some(256), Some(1024), None].map(|mib| fits(&fields, mib)), [false, true, true]);
+        assert!(fits(&format!("/* {fields} */ message A {{}}"), Some(64)));
+    }
 }

@@ -10,6 +10,7 @@ use ottla_base::memory;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::registry::{Error, ErrorKind, Resolved, SchemaKey};
 use ottla_schema::Schema;
+use ottla_schema::limits::PARSED_BYTES_PER_BYTE;
 use ottla_security::acl::Rights;
 use parking_lot::RwLock;
 use tokio::sync::Semaphore;
@@ -34,9 +35,8 @@ const FETCHES_MAX: usize = 32;
 const BYTES_MAX: usize = 32 << 20;
 const OVERHEAD_BYTES: usize = 256;
 
-/// The size of all parsed schemas. Each is estimated at [`PARSED_FACTOR`] times the size of its texts, plus its patterns.
+/// The size of all parsed schemas. Each is estimated at [`PARSED_BYTES_PER_BYTE`] times the size of its texts, plus its patterns.
 const PARSED_BYTES_MAX: usize = 256 << 20;
-const PARSED_FACTOR: usize = 64;
 
 pub(super) struct Cache {
     /// Readers share the lock. A writer holds it for one change of a map.
@@ -129,7 +129,7 @@ impl Cache {
         let mut state = self.state.write();
         let Some(mut entry) = state.remove(key) else { return };
         if Arc::ptr_eq(&entry.known, known) {
-            entry.parsed_bytes = PARSED_FACTOR * size_of_texts(&known.resolved) + pattern_bytes;
+            entry.parsed_bytes = PARSED_BYTES_PER_BYTE * size_of_texts(&known.resolved) + pattern_bytes;
         }
         state.put(key, entry);
     }
@@ -269,7 +269,7 @@ mod tests {
     async fn parsed_schemas_are_counted_once_and_bounded() {
         let cache = Cache::new();
         for id in 0..3 {
-            let known = fill(&cache, id, PARSED_BYTES_MAX / PARSED_FACTOR * 2 / 5).await;
+            let known = fill(&cache, id, PARSED_BYTES_MAX / PARSED_BYTES_PER_BYTE * 2 / 5).await;
             cache.count_parsed(key(id), &known);
             cache.count_parsed(key(id), &known);
         }

@@ -33,6 +33,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use self::link::{File, Linker};
 use self::print::Order;
+pub(crate) use self::source::bytes_to_parse;
 use self::types::Types;
 use crate::json_value::Json;
 use crate::{Error, Incompatibility, View};

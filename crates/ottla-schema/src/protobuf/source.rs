@@ -145,6 +145,14 @@ impl Import {
     }
 }
 
+/// An estimate of the memory that parsing and linking `text` takes. Comments take none.
+pub(crate) fn bytes_to_parse(text: &str) -> usize {
+    const BYTES_PER_TOKEN: usize = 512;
+    const BYTES_PER_BASE64_BYTE: usize = 128;
+
+    if is_base64(text.trim()) { text.len() * BYTES_PER_BASE64_BYTE } else { guard::tokens(text).count() * BYTES_PER_TOKEN }
+}
+
 /// An encoded FileDescriptorProto without its name, its imports and its source info.
 pub(super) fn body_of(mut encoded: &[u8]) -> Result<Vec<u8>, Error> {
     let mut body = Vec::new();

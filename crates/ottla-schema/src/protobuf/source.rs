@@ -150,7 +150,11 @@ pub(crate) fn bytes_to_parse(text: &str) -> usize {
     const BYTES_PER_TOKEN: usize = 512;
     const BYTES_PER_BASE64_BYTE: usize = 128;
 
-    if is_base64(text.trim()) { text.len() * BYTES_PER_BASE64_BYTE } else { guard::tokens(text).count() * BYTES_PER_TOKEN }
+    if is_base64(text.trim()) {
+        text.len() * BYTES_PER_BASE64_BYTE
+    } else {
+        guard::tokens(text).count() * BYTES_PER_TOKEN
+    }
 }
 
 /// An encoded FileDescriptorProto without its name, its imports and its source info.

@@ -183,9 +183,9 @@ impl Security {
         self.tls.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.as_ref().ok()?.metrics()))).collect()
     }
 
-    /// The TLS files with which a restart would go wrong, each with its remedy.
+    /// The files of certificates and keys with which a restart would go wrong, each with its remedy.
     pub(crate) fn problems(&self) -> Vec<String> {
-        self.tls.values().flatten().filter_map(|tls| tls.problem()).collect()
+        self.tls.values().flatten().filter_map(|tls| tls.problem()).chain(self.sasl.problems()).collect()
     }
 
     /// The days that are left of a certificate.

@@ -122,6 +122,13 @@ impl Listener {
         }
     }
 
+    pub(super) fn problems(&self) -> impl Iterator<Item = String> {
+        self.offers.iter().filter_map(|offer| match &offer.verifier {
+            Verifier::OAuthBearer(validator) => validator.keys.problem(),
+            Verifier::Plain(_) | Verifier::Scram(..) => None,
+        })
+    }
+
     pub(super) fn metrics<'a>(&'a self, listener: &'a str) -> impl Iterator<Item = LoginCount<'a>> {
         self.offers.iter().flat_map(move |offer| {
             let count = |event| offer.counts[event as usize].load(Ordering::Relaxed);

@@ -102,6 +102,11 @@ impl Server {
         self.listeners.values().flatten().for_each(|listener| listener.follow_keys(&self.seams, scope));
     }
 
+    /// The files of keys with which a restart would fail, each with its remedy.
+    pub fn problems(&self) -> BTreeSet<String> {
+        self.listeners.values().flatten().flat_map(|listener| listener.problems()).collect()
+    }
+
     /// Puts authentication in front of `service`, at those listeners that have SASL. Users and delegation tokens are those of `images`.
     pub fn guard(&self, service: Arc<dyn Service>, images: watch::Receiver<Arc<Image>>) -> Arc<dyn Service> {
         if self.listeners.is_empty() {

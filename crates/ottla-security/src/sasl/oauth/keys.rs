@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_net::timer;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::Jwt;
@@ -34,6 +35,8 @@ pub(in crate::sasl) struct Keys {
     /// `None` until a fetch has succeeded.
     current: watch::Sender<Option<Arc<KeySet>>>,
     wanted: Notify,
+    /// The error of the last fetch, if the one before has failed too.
+    lasting_error: Mutex<Option<String>>,
 }
 
 impl Keys {
@@ -51,7 +54,14 @@ impl Keys {
         let current = location.path().map(read).transpose().map_err(|error| Error(format!("{location}: {error}")))?;
         let interval = settings.duration("sasl.oauthbearer.jwks.endpoint.refresh.ms", Duration::from_millis);
         let current = watch::Sender::new(current);
-        Ok(Keys { location, token, interval: interval.unwrap_or(INTERVAL), current, wanted: Notify::new() })
+        Ok(Keys {
+            location,
+            token,
+            interval: interval.unwrap_or(INTERVAL),
+            current,
+            wanted: Notify::new(),
+            lasting_error: Mutex::default(),
+        })
     }
 
     /// Fetches the keys again and again.
@@ -70,12 +80,20 @@ impl Keys {
                 ),
                 None => tracing::info!(%location, "fetched the JWKS of the identity provider after earlier failures"),
             }
+            *self.lasting_error.lock() = error.clone().filter(|_| last_error.is_some());
+
             timer::sleep(PAUSE_MIN).await;
             if error.is_none() {
                 let _ = timer::timeout(self.interval.saturating_sub(PAUSE_MIN), self.wanted.notified()).await;
             }
             last_error = error;
         }
+    }
+
+    /// The health problem of a file that has become unusable. Its last keys stay in use, but a node does not start with it.
+    pub(in crate::sasl) fn problem(&self) -> Option<String> {
+        let (path, error) = (self.location.path()?, self.lasting_error.lock().clone()?);
+        Some(format!("the changed JWKS file {path} was rejected ({error}): correct it, or the node cannot restart"))
     }
 
     async fn fetch(&self, seams: &Seams) -> Result<KeySet, String> {
@@ -104,5 +122,41 @@ impl Keys {
         // Some providers give a new key the old one's id, or none.
         self.wanted.notify_one();
         Err(LoginFailure::Invalid("the identity provider has not signed the token"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use ottla_base::SeededEntropy;
+    use ottla_base::testing::InlineWorkers;
+    use ottla_net::TaskScope;
+    use tokio::runtime::Handle;
+
+    use super::*;
+    use crate::sasl::Mechanism;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_file_that_stays_unusable_is_a_health_problem() {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        let valid = br#"{"keys":[]}"#;
+        file.write_all(valid).unwrap();
+        let url = format!("file:{}", file.path().display());
+        let properties = [(URL_SETTING, url.as_str())].into_iter().collect();
+        let settings = Settings { properties: &properties, mechanism: Mechanism::OAuthBearer };
+        let keys = Arc::new(Keys::new(settings, &jaas::Options::default()).unwrap());
+
+        file.write_all(b"garbage").unwrap();
+        let scope = TaskScope::new("test", Handle::current(), Arc::new(SeededEntropy::new(1)));
+        scope.spawn(keys.clone().follow(Seams { workers: Arc::new(InlineWorkers), ..Seams::of_system() }));
+        timer::sleep(PAUSE_MIN / 2).await;
+        assert_eq!(keys.problem(), None, "it may be half written");
+        timer::sleep(PAUSE_MIN).await;
+        assert!(keys.problem().is_some_and(|problem| problem.contains("not a JSON Web Key Set")));
+
+        file.as_file().set_len(valid.len() as u64).unwrap();
+        timer::sleep(PAUSE_MIN).await;
+        assert_eq!(keys.problem(), None);
     }
 }

@@ -157,7 +157,7 @@ impl Ballast {
         let mut bytes = self.bytes;
         let allocated = self.disk.open(&self.path, Open::CreateIfMissing).and_then(|file| {
             loop {
-                match file.allocate(bytes) {
+                match file.allocate(0..bytes) {
                     Err(error) if error.is_no_space() && bytes > step => bytes -= step,
                     allocated => break allocated,
                 }

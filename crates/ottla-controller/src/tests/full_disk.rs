@@ -41,7 +41,7 @@ async fn cluster_without_reserves(seed: u64) -> (Cluster, i32) {
 fn fill(disk: &SimDisk) {
     let space = disk.file_system(Path::new("/")).and_then(|it| it.space()).expect("no fault is set");
     let filler = disk.open(Path::new("/filler"), Open::CreateNew).expect("a new file");
-    filler.allocate(space.free - (48 << 10)).expect("there is that much room");
+    filler.allocate(0..space.free - (48 << 10)).expect("there is that much room");
 }
 
 /// Submits a request to the active controller, again and again. Returns false if none has accepted it after `time`.

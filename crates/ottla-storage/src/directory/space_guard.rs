@@ -85,7 +85,7 @@ mod tests {
         let (file, mut len) = (disk.open(Path::new("/log"), Open::CreateNew).unwrap(), 0);
         while guard.admit(4096, Timestamp(0)).is_ok() {
             len += 4096;
-            file.allocate(len).unwrap();
+            file.allocate(0..len).unwrap();
         }
         assert_eq!(len, 12 * MIB + 4096);
         assert!(health.room().full.is_some());

@@ -77,8 +77,8 @@ impl File for FileByName {
         self.open()?.set_len(len)
     }
 
-    fn allocate(&self, len: u64) -> Result<()> {
-        self.open()?.allocate(len)
+    fn allocate(&self, bytes: Range<u64>) -> Result<()> {
+        self.open()?.allocate(bytes)
     }
 
     fn sync_data(&self) -> Result<()> {

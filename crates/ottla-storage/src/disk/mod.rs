@@ -203,9 +203,8 @@ pub trait File: Send + Sync + fmt::Debug {
     /// Shortens the file, or lengthens it with zeros.
     fn set_len(&self, len: u64) -> Result<()>;
 
-    /// Reserves disk space for the first `len` bytes without changing the file's length, so that writing them cannot fail for lack of
-    /// space.
-    fn allocate(&self, len: u64) -> Result<()>;
+    /// Reserves disk space for `bytes` without changing the file's length, so that writing them cannot fail for lack of space.
+    fn allocate(&self, bytes: Range<u64>) -> Result<()>;
 
     /// Writes the bytes that this handle holds back in memory, if any. Its own sync does that too, but one of the file system cannot.
     fn drain(&self) -> Result<()> {

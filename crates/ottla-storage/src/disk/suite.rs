@@ -157,7 +157,7 @@ fn a_write_takes_more_slices_than_one_system_call(bench: &Bench) {
 fn allocating_changes_no_length(bench: &Bench) {
     let file = bench.write("a", b"abc");
     for len in [1 << 16, 0] {
-        match file.allocate(len).map_err(|error| error.cause()) {
+        match file.allocate(0..len).map_err(|error| error.cause()) {
             Ok(()) | Err(Cause::Os(libc::EOPNOTSUPP)) => {}
             Err(cause) => panic!("{cause}"),
         }

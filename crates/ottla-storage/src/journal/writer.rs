@@ -84,7 +84,7 @@ impl Writer {
             file.write_all_at(&[IoSlice::new(&label)], 0)?;
             file.sync_data()?;
             file.bypass_cache();
-            match file.allocate(file_capacity) {
+            match file.allocate(0..file_capacity) {
                 Err(error) if error.is_no_space() => Err(error),
                 // Not every file system can reserve space.
                 _ => Ok(JournalFile::new(path, Extent::new(file)?)),
@@ -126,7 +126,7 @@ impl Writer {
         let capacity = needed.next_power_of_two().min(self.file_capacity_max);
         let free_min = directory.health().room().kept_free().saturating_add(4 * capacity);
         if directory.file_system().space().is_ok_and(|space| space.free >= free_min)
-            && !self.current.extent.file.allocate(capacity).is_err_and(|error| error.is_no_space())
+            && !self.current.extent.file.allocate(0..capacity).is_err_and(|error| error.is_no_space())
         {
             self.file_capacity = capacity;
         }
@@ -228,7 +228,7 @@ impl Writer {
         if is_empty {
             self.previous.needs_erasure = false;
             // Without the reservation, flushes sync the segments once the disk is full.
-            _ = self.previous.extent.file.allocate(self.file_capacity);
+            _ = self.previous.extent.file.allocate(0..self.file_capacity);
         }
     }
 
@@ -257,7 +257,7 @@ impl Writer {
         self.current.first_sequence = self.last.sequence + 1;
         (self.position, self.is_full, self.begun_at) = (PAGE, false, None);
         if self.file_capacity > FIRST_CAPACITY.max(self.current.extent.len()) {
-            _ = self.current.extent.file.allocate(self.file_capacity);
+            _ = self.current.extent.file.allocate(0..self.file_capacity);
         }
         self.write_back.begin(std::mem::take(&mut self.segments));
         Ok(true)

@@ -35,7 +35,8 @@ impl Allocation {
         if write_end > self.end.load(Ordering::Relaxed) {
             let end = write_end + write_end.min(AHEAD_MAX);
             self.end.store(end, Ordering::Relaxed);
-            if file.allocate(end).is_ok() {
+            // On btrfs, the call takes longer the more of the file it covers.
+            if file.allocate(self.reserved_end.load(Ordering::Relaxed)..end).is_ok() {
                 self.reserved_end.store(end, Ordering::Relaxed);
             }
         }

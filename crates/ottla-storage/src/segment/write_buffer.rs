@@ -220,8 +220,8 @@ impl File for BufferedFile {
         self.unbuffered.set_len(len)
     }
 
-    fn allocate(&self, len: u64) -> Result<()> {
-        self.unbuffered.allocate(len)
+    fn allocate(&self, bytes: Range<u64>) -> Result<()> {
+        self.unbuffered.allocate(bytes)
     }
 
     fn drain(&self) -> Result<()> {

@@ -91,8 +91,8 @@ impl File for WrittenFile {
         self.open()?.set_len(len)
     }
 
-    fn allocate(&self, len: u64) -> Result<()> {
-        self.open()?.allocate(len)
+    fn allocate(&self, bytes: Range<u64>) -> Result<()> {
+        self.open()?.allocate(bytes)
     }
 
     fn start_write_back(&self, bytes: Range<u64>) -> Result<()> {

@@ -336,11 +336,12 @@ impl File for OsFile {
         call("set length of", &self.path, || self.file.set_len(len))
     }
 
-    fn allocate(&self, len: u64) -> Result<()> {
-        if len == 0 {
+    fn allocate(&self, bytes: Range<u64>) -> Result<()> {
+        if bytes.is_empty() {
             return Ok(());
         }
-        call("allocate", &self.path, || rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, len))
+        let (start, len) = (bytes.start, bytes.end - bytes.start);
+        call("allocate", &self.path, || rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, start, len))
     }
 
     fn sync_data(&self) -> Result<()> {

@@ -123,8 +123,8 @@ impl File for CarelessFile {
         self.file.set_len(len)
     }
 
-    fn allocate(&self, len: u64) -> Result<()> {
-        self.file.allocate(len)
+    fn allocate(&self, bytes: Range<u64>) -> Result<()> {
+        self.file.allocate(bytes)
     }
 
     fn sync_data(&self) -> Result<()> {

@@ -383,8 +383,8 @@ impl File for SimFile {
         self.change("set length of", |state| state.set_len(self.inode, len))
     }
 
-    fn allocate(&self, len: u64) -> Result<()> {
-        self.change("allocate", |state| state.allocate(self.inode, len))
+    fn allocate(&self, bytes: Range<u64>) -> Result<()> {
+        self.change("allocate", |state| state.allocate(self.inode, bytes.end))
     }
 
     fn sync_data(&self) -> Result<()> {

@@ -192,12 +192,12 @@ fn a_full_disk_writes_what_fits_and_then_fails() {
     let (a, b) = (file(&disk, "/data/a"), file(&disk, "/data/b"));
     let space =
         || disk.file_system(Path::new("/data")).and_then(|system| system.space()).expect("no fault is set").free;
-    a.allocate(2 * PAGE_SIZE as u64).expect("there is room");
+    a.allocate(0..2 * PAGE_SIZE as u64).expect("there is room");
     let error = write(&*b, &[1; 3 * PAGE_SIZE], 0).expect_err("two pages are left");
     assert_eq!((error.cause(), b.len()), (Cause::Os(libc::ENOSPC), Ok(2 * PAGE_SIZE as u64)));
     write(&*b, &[2; PAGE_SIZE], 0).expect("it writes over what is there");
     write(&*a, &[1; 2 * PAGE_SIZE], 0).expect("it is reserved");
-    assert!(a.allocate(3 * PAGE_SIZE as u64).expect_err("it is full").is_no_space());
+    assert!(a.allocate(0..3 * PAGE_SIZE as u64).expect_err("it is full").is_no_space());
     assert_eq!(space(), 0);
 
     b.set_len(PAGE_SIZE as u64).expect("cutting needs no room");

@@ -83,6 +83,11 @@ impl Ballast {
         *self.reserve.lock() == Reserve::Full
     }
 
+    /// Returns true if a lack of space keeps the ballast from being whole. One that is turned off or cannot be allocated says nothing.
+    pub fn is_depleted(&self) -> bool {
+        matches!(*self.reserve.lock(), Reserve::Released | Reserve::Partial)
+    }
+
     /// Returns true if a write of `bytes` will find room, in the ballast or beside it. Callers that can refuse a write ask this first.
     pub fn has_room(&self, bytes: u64) -> disk::Result<bool> {
         let reserve = *self.reserve.lock();
@@ -219,7 +224,7 @@ mod tests {
         assert_eq!(ballast.has_room(1000), Ok(true));
 
         ballast.with_room(write).expect("the ballast makes room");
-        assert!(!ballast.is_held());
+        assert!(!ballast.is_held() && ballast.is_depleted());
         assert!(!ballast.restore().expect("no error"), "there is no room to set aside");
         filler.set_len(0).expect("cutting needs no room");
         assert!(ballast.restore().expect("no error"));
@@ -266,6 +271,7 @@ mod tests {
         let io_count = disk.io_count();
         assert_eq!((ballast.is_held(), ballast.restore(), ballast.release()), (false, Ok(false), Ok(false)));
         assert_eq!(disk.io_count(), io_count, "it is not tried again");
+        assert!(!ballast.is_depleted(), "the disk does not count as low");
         assert_eq!(disk.list(Path::new(DIRECTORY)), Ok(vec![]));
     }
 

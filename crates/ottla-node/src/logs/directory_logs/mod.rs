@@ -443,7 +443,7 @@ impl DirectoryLogs {
     fn is_low_on_space(&self) -> bool {
         let ballast = self.directory.ballast();
         let space = self.directory.file_system().space();
-        self.is_full() || !ballast.is_held() || space.is_ok_and(|space| space.free < ballast.bytes())
+        self.is_full() || ballast.is_depleted() || space.is_ok_and(|space| space.free < ballast.bytes())
     }
 
     /// Releases the ballast, to make space for an operation that frees more. Returns false if there was none to release.

@@ -25,9 +25,17 @@ fn memory_limit_in(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         for ancestor in Path::new(group.trim_start_matches('/')).ancestors() {
             let directory = Path::new(root).join(ancestor);
             limits.extend(files.iter().filter_map(|file| read(&directory.join(file))?.trim().parse::<u64>().ok()));
+            if controllers == "memory" {
+                limits.extend(read(&directory.join("memory.stat")).and_then(|stat| inherited_limit(&stat)));
+            }
         }
     }
     limits.into_iter().min().filter(|limit| *limit < UNLIMITED_FROM)
+}
+
+/// In version 1, the limit of the ancestors that a container cannot see, such as a task of Amazon ECS.
+fn inherited_limit(stat: &str) -> Option<u64> {
+    stat.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit ")?.parse().ok())
 }
 
 #[cfg(test)]
@@ -50,5 +58,12 @@ mod tests {
         );
         assert_eq!(limit("4:memory:/docker/a\n1:cpu:/\n0::/\n", &[("memory/memory.limit_in_bytes", "100")]), Some(100));
         assert_eq!(limit("4:memory:/\n", &[("memory/memory.limit_in_bytes", "9223372036854771712")]), None);
+    }
+
+    #[test]
+    fn version_1_tells_the_limit_of_hidden_ancestors() {
+        let own = ("memory/memory.limit_in_bytes", "9223372036854771712");
+        let stat = ("memory/memory.stat", "cache 7\nhierarchical_memory_limit 100\nhierarchical_memsw_limit 50");
+        assert_eq!(limit("4:memory:/ecs/task/container\n", &[own, stat]), Some(100));
     }
 }

@@ -15,7 +15,8 @@
 //! - [`RedisProgram`]: the programs on Redis' client libraries. [`typed_python`]: the environment of those and of examples in Python.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
-//! - [`Tmpfs`]: a small file system that can be filled. [`ProcessUsage`], [`CpuTime`]: the kernel's figures of a process.
+//! - [`Tmpfs`]: a small file system that can be filled. [`Overlay`]: a container's file system.
+//! - [`ProcessUsage`], [`CpuTime`]: the kernel's figures of a process.
 //! - [`page_cache`]: brings memory into the same state before each measurement. [`proof`]: cases, sizes and time limits.
 //! - [`wait`]: the only code that waits. It waits for conditions, never for a fixed time.
 //!
@@ -41,6 +42,7 @@ mod kubernetes_tools;
 pub mod network;
 mod object_store;
 mod ottla_cli;
+mod overlay;
 pub mod page_cache;
 mod port;
 mod process_usage;
@@ -73,6 +75,7 @@ pub use kcat::Kcat;
 pub use kubernetes_tools::KubernetesTools;
 pub use object_store::{ObjectStore, Protection};
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
+pub use overlay::Overlay;
 pub use port::free_port;
 pub use process_usage::ProcessUsage;
 pub use redis::Redis;

@@ -19,6 +19,7 @@ use crate::directory::{hard_links, links};
 use crate::disk::{self, Disk, Lock, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
 use crate::formats::own_files::{LOCK_FILE, SMALL_FILE_LEN_MAX};
+use crate::formats::partition_folder::QUORUM_FOLDER;
 use crate::manifest::{fence, store};
 
 /// The options of [`LogDirectory::open`](super::LogDirectory::open).
@@ -45,8 +46,8 @@ pub struct LockedDirectory {
 }
 
 impl LockedDirectory {
-    /// Locks the log directory at `options.path`, and creates it if it is missing. Apart from the folder and the lock files nothing is
-    /// written, and nothing at all if the directory belongs to another node or to Apache Kafka.
+    /// Locks the log directory at `options.path`, and creates it if it is missing. Apart from the folder, the lock files and a rename
+    /// that a crash has interrupted, nothing is written, and nothing at all if the directory belongs to another node or to Apache Kafka.
     pub fn lock(disk: Arc<dyn Disk>, options: LogDirectoryOptions) -> Result<LockedDirectory, OpenError> {
         let LogDirectoryOptions { path, node_id, ballast_bytes } = options;
         if read_identity(&*disk, &path, node_id)?.is_some() {
@@ -57,6 +58,9 @@ impl LockedDirectory {
         let lock = locked.map_err(|cause| OpenError::Locked { path: path.clone(), cause })?;
         // Another process may have taken the directory over between the first check and the lock.
         let properties = read_identity(&*disk, &path, node_id)?;
+
+        disk.undo_unfinished_renames(&path)?;
+        disk.undo_unfinished_renames(&path.join(QUORUM_FOLDER))?;
 
         let mut locks = links::lock_targets(&*disk, &path)?;
         locks.push(lock);

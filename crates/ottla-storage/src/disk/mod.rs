@@ -101,6 +101,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// they are not.
     fn rename(&self, from: &Path, to: &Path) -> Result<()>;
 
+    /// Keeps the promise of [`Disk::rename`] after a crash, where renaming a folder takes several steps. Call it before the folders in
+    /// `directory` are read. A missing directory is no error.
+    fn undo_unfinished_renames(&self, _directory: &Path) -> Result<()> {
+        Ok(())
+    }
+
     /// Gives a file a second name, which is durable after a sync of its folder. Returns false if that has failed, as it
     /// does between file systems; the caller then copies the file.
     fn hard_link(&self, _from: &Path, _to: &Path) -> bool {

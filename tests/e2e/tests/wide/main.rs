@@ -26,6 +26,7 @@ mod every_client;
 mod exactly_once;
 mod examples;
 mod fetch_memory;
+mod file_systems;
 mod first_hour;
 mod forced_shutdown;
 mod guides;

@@ -5,6 +5,7 @@
 mod direct_buffer;
 mod map;
 mod mounts;
+mod overlay;
 mod prefetch;
 mod process;
 
@@ -117,7 +118,16 @@ impl Disk for OsDisk {
             return Err(Error::new("rename", from, Cause::OtherFolder));
         }
         mounts::check("rename", from)?;
-        call("rename", from, || fs::rename(from, to))
+        match call("rename", from, || fs::rename(from, to)) {
+            Err(error) if error.cause() == Cause::Os(Errno::XDEV.raw_os_error()) && from.is_dir() => {
+                overlay::rename_folder(from, to)
+            }
+            renamed => renamed,
+        }
+    }
+
+    fn undo_unfinished_renames(&self, directory: &Path) -> Result<()> {
+        if directory.is_dir() { overlay::undo_unfinished(directory) } else { Ok(()) }
     }
 
     fn hard_link(&self, from: &Path, to: &Path) -> bool {

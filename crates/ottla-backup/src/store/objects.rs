@@ -105,7 +105,7 @@ impl Objects {
     }
 
     /// Checks that the parent of a directory exists, which it does not if a disk is not mounted. With `creates`, creates the directory
-    /// for its owner alone.
+    /// for its owner and its group.
     #[expect(clippy::disallowed_methods, reason = "this is the seam")]
     async fn prepare_directory(&self, creates: bool) -> Result<(), StoreError> {
         let BucketUrl::Directory(path) = self.url.clone() else { return Ok(()) };
@@ -116,7 +116,7 @@ impl Objects {
                 return Err(io::Error::new(io::ErrorKind::NotADirectory, message));
             }
             if creates && !path.try_exists()? {
-                fs::DirBuilder::new().recursive(true).mode(0o700).create(&path)?;
+                fs::DirBuilder::new().recursive(true).mode(0o770).create(&path)?;
                 fs::File::open(parent)?.sync_all()?;
             }
             Ok(())

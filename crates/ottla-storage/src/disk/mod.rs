@@ -37,7 +37,10 @@ pub use atomic_write::{TEMPORARY_SUFFIX, atomic_write};
 pub(crate) use atomic_write::{atomic_write_all, rename_temporary, write_temporary};
 pub use error::{Cause, Error};
 pub(crate) use os::DirectBuffer;
-pub use os::{Map, OsDisk, file_of, is_in_memory, load, raise_open_files_limit, survive_file_length_limit};
+pub use os::{
+    Map, OsDisk, close_new_files_to_others, file_of, is_in_memory, load, raise_open_files_limit,
+    survive_file_length_limit,
+};
 pub use sync::{start_write_back, sync_each, sync_together};
 
 /// The result of a disk operation.

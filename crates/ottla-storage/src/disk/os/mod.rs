@@ -25,7 +25,7 @@ use rustix::io::Errno;
 pub(crate) use direct_buffer::DirectBuffer;
 pub(super) use map::Mirror;
 pub use map::{Map, file_of, is_in_memory, load};
-pub use process::{raise_open_files_limit, survive_file_length_limit};
+pub use process::{close_new_files_to_others, raise_open_files_limit, survive_file_length_limit};
 
 use self::mounts::MountPin;
 use super::{

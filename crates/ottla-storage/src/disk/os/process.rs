@@ -1,5 +1,6 @@
-//! The process's limits on files: how many it may have open, and how long they may be.
+//! The process's rules for files: how many it may have open, how long they may be, and who may read them.
 
+use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit};
 
 /// Raises the process's limit of open files to its hard limit, and returns the limit afterwards.
@@ -19,4 +20,11 @@ pub fn raise_open_files_limit() -> u64 {
 pub fn survive_file_length_limit() {
     // SAFETY: the signal is ignored, so no handler of this process ever runs.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
+}
+
+/// Closes all files and folders that the process creates from now on to other users. The umask still decides on the rights of its group.
+pub fn close_new_files_to_others() {
+    // The umask can only be read by setting it.
+    let inherited = rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    rustix::process::umask(inherited | Mode::RWXO);
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, bail, ensure};
 use ottla_base::{BrokerId, OsEntropy, Uuid};
 use ottla_settings::BrokerSettings;
-use ottla_storage::disk::{Disk, EntryKind, OsDisk, atomic_write};
+use ottla_storage::disk::{Disk, EntryKind, OsDisk, atomic_write, close_new_files_to_others};
 use ottla_storage::{BALLAST_FILE, LockedDirectory, LogDirectoryOptions, MetaProperties};
 
 use super::Reported;
@@ -91,6 +91,7 @@ pub(super) fn run(tool: &Storage) -> anyhow::Result<()> {
     match &tool.action {
         Action::RandomUuid => write_to_stdout(format!("{}\n", Uuid::random(&OsEntropy)).as_bytes()),
         Action::Format(format) => {
+            close_new_files_to_others();
             let output = format.run(&format.config.read()?).map_err(Reported::on_stderr)?;
             write_to_stdout(output.as_bytes())
         }

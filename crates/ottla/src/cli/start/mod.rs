@@ -17,7 +17,9 @@ use ottla_net::transport::Dialer;
 use ottla_node::{DataThreads, Environment, ListenError, Node};
 use ottla_settings::{Configuration, ConfigurationReader, MirrorSource, SecurityProtocol, Warning};
 use ottla_storage::OpenError;
-use ottla_storage::disk::{LockError, OsDisk, raise_open_files_limit, survive_file_length_limit};
+use ottla_storage::disk::{
+    LockError, OsDisk, close_new_files_to_others, raise_open_files_limit, survive_file_length_limit,
+};
 use tokio::runtime::{Builder, Runtime};
 
 use self::extra_listeners::ExtraListeners;
@@ -140,6 +142,7 @@ pub(super) fn in_environment<T>(
     loaded: &Configuration,
     work: impl FnOnce(Environment, &Runtime) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
+    close_new_files_to_others();
     survive_file_length_limit();
     let open_files_max = raise_open_files_limit();
     limits::warn_about_limits(open_files_max);

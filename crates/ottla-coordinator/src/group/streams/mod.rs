@@ -135,6 +135,7 @@ impl StreamsGroup {
             }
         }
 
+        // A task that is becoming a standby is in both, and still counts as active.
         for (task, (role, _)) in next.into_iter().flat_map(|it| it.assigned.iter().chain(&it.revoking)) {
             self.holders.entry(task.clone()).or_default().insert(member_id.clone(), *role);
         }

@@ -27,7 +27,7 @@ impl StreamsGroup {
         let is_held = |offset: &OffsetToCommit| {
             let Some(subtopology) = readers.get(offset.topic_partition.topic.as_str()) else { return false };
             let task = Task { subtopology: (*subtopology).clone(), partition: offset.topic_partition.partition.0 };
-            let holding = current.assigned.get(&task).or(current.revoking.get(&task));
+            let holding = current.revoking.get(&task).or(current.assigned.get(&task));
             holding.is_some_and(|(role, since)| *role == Role::Active && *since <= epoch)
         };
         if offsets.iter().all(is_held) { Ok(()) } else { self.check_epoch(member_id, epoch) }

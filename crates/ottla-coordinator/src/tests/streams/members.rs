@@ -76,14 +76,28 @@ fn standbys_go_to_other_processes_and_take_over() {
     world.cluster.configure_streams(|config| config.standby_replicas = 1);
     assert_eq!(world.beat(&joining("a")), told(2, ALL));
     assert_eq!(world.beat(&joining("b")), told(3, "(1_0)"));
-    world.beat(&running("a", 2, ALL));
-    assert_eq!(world.beat(&running("a", 2, "0_0 1_0")), told(3, "0_0 1_0 (1_1)"));
+    assert_eq!(world.beat(&running("a", 2, ALL)), told(2, "0_0 1_0 (1_1)"));
+    assert_eq!(world.beat(&running("a", 2, "0_0 1_0 (1_1)")), told(3, "unchanged"));
     assert_eq!(world.beat(&staying("b", 3)), told(3, "0_1 (1_0) 1_1"));
 
     world.beat(&running("b", 3, "0_1 (1_0) 1_1"));
     world.send(&staying("a", -1)).unwrap();
-    assert_eq!(world.beat(&staying("b", 3)), told(3, "0_1 1_1"));
-    assert_eq!(world.beat(&running("b", 3, "0_1 1_1")), told(4, ALL));
+    assert_eq!(world.beat(&staying("b", 3)), told(4, ALL));
+}
+
+#[test]
+fn a_task_that_becomes_a_standby_counts_as_active_until_its_member_reports_the_change() {
+    let mut world = World::new();
+    world.cluster.configure_streams(|config| config.standby_replicas = 1);
+    world.beat(&joining("a"));
+    world.beat(&joining("b"));
+    world.beat(&running("a", 2, ALL));
+
+    let mut world = world.fail_over();
+    assert_eq!(world.beat(&running("a", 2, "0_0 1_0 1_1")), told(2, "0_0 1_0 (1_1)"));
+    assert_eq!(world.beat(&running("b", 3, "(1_0)")), told(3, "unchanged"));
+    world.beat(&running("a", 2, "0_0 1_0 (1_1)"));
+    assert_eq!(world.beat(&staying("b", 3)), told(3, "0_1 (1_0) 1_1"));
 }
 
 #[test]

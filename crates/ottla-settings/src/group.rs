@@ -115,6 +115,19 @@ mod tests {
     use crate::load;
 
     #[test]
+    fn settings_without_effect_are_accepted_within_kafkas_bounds() {
+        let layers = load(None, &[]).unwrap().layers;
+        for (name, valid, invalid) in [
+            ("streams.num.warmup.replicas", "20", "21"),
+            ("streams.task.offset.interval.ms", "15000", "14999"),
+            ("streams.acceptable.recovery.lag", "0", "-1"),
+            ("streams.assignor.offload.enable", "false", "no"),
+        ] {
+            assert_eq!([valid, invalid].map(|text| check(&layers, name, text).is_ok()), [true, false], "{name}");
+        }
+    }
+
+    #[test]
     fn the_heartbeat_interval_is_kafkas_and_fits_into_a_short_session() {
         let interval_ms = |overrides: &[String], configs: Option<&BTreeMap<String, String>>| {
             load(None, overrides).unwrap().broker.consumer_groups.times_of(configs).heartbeat_interval.as_millis()

@@ -1,6 +1,6 @@
 //! The settings of a group. As in Kafka, none of them concerns groups of the classic protocol.
 
-use super::reasons::{NO_CLIENT_TAGS, ONLY_STICKY};
+use super::reasons::{INTERNAL, NO_CLIENT_TAGS, NO_WARMUP, ONLY_STICKY};
 use super::settings;
 use crate::share_group::{are_topic_names, is_dead_letter_topic, is_offset_reset};
 use crate::spec::{Setting, same};
@@ -120,5 +120,29 @@ settings! {
         /// Client tags over which standby tasks are spread.
         _ = Setting::list("streams.rack.aware.assignment.tags").default("").of_group(&[]).hidden()
             .without_effect(NO_CLIENT_TAGS);
+
+        /// Number of warm-up tasks that the streams group has at a time.
+        _ = Setting::int("streams.num.warmup.replicas").at_least(0).of_group(&[same("group.streams.num.warmup.replicas")]).hidden()
+            .without_effect(NO_WARMUP);
+
+        /// Lag up to which a warm-up task has caught up.
+        _ = Setting::long("streams.acceptable.recovery.lag").at_least(0).of_group(&[same("group.streams.acceptable.recovery.lag")])
+            .hidden().without_effect(NO_WARMUP);
+
+        /// Interval at which a member reports the offsets of its tasks.
+        _ = Setting::int("streams.task.offset.interval.ms").at_least(1).of_group(&[same("group.streams.task.offset.interval.ms")])
+            .hidden().without_effect(INTERNAL);
+
+        /// Computes the assignments of the consumer group on other threads.
+        _ = Setting::boolean("consumer.assignor.offload.enable").of_group(&[same("group.consumer.assignor.offload.enable")]).hidden()
+            .without_effect(INTERNAL);
+
+        /// Computes the assignments of the share group on other threads.
+        _ = Setting::boolean("share.assignor.offload.enable").of_group(&[same("group.share.assignor.offload.enable")]).hidden()
+            .without_effect(INTERNAL);
+
+        /// Computes the assignments of the streams group on other threads.
+        _ = Setting::boolean("streams.assignor.offload.enable").of_group(&[same("group.streams.assignor.offload.enable")]).hidden()
+            .without_effect(INTERNAL);
     }
 }

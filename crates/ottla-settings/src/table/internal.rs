@@ -1,10 +1,8 @@
 //! Settings that Kafka has for its own tests; DescribeConfigs does not list them.
 
-use super::reasons::{INTERNAL, NO_JVM, NO_PLUG_IN, NO_QUEUE_SNAPSHOTS};
+use super::reasons::{INTERNAL, NO_JVM, NO_PLUG_IN, NO_QUEUE_SNAPSHOTS, NO_WARMUP};
 use super::settings;
 use crate::spec::Setting;
-
-const NO_WARMUP: &str = "there are no warm-up tasks";
 
 settings! {
     names {

@@ -18,3 +18,4 @@ pub(super) const NO_WINDOWS: &str = "throttles enforce a steady rate, without wi
 pub(super) const OWN_LEVEL: &str = "recompression uses the codec's default level";
 pub(super) const PROBED: &str = "nodes probe their connections, and close one after two seconds without a response";
 pub(super) const SIZED_BY_MACHINE: &str = "threads, buffers and queues are sized automatically";
+pub(super) const NO_WARMUP: &str = "there are no warm-up tasks";

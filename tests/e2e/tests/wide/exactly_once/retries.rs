@@ -6,7 +6,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_producers_request::TopicRequest;
 use ottla_protocol::messages::{DescribeProducersRequest, InitProducerIdRequest};
 use ottla_records::{BatchBuilder, Compression};
-use testkit::{Client, Cluster, ClusterPlan, requests, wait};
+use testkit::{Broker, Client, Cluster, ClusterPlan, requests, wait};
 
 const TOPIC: &str = "t";
 
@@ -32,9 +32,7 @@ impl Producer {
     }
 
     fn batch(&self, sequence: i32) -> Bytes {
-        let mut builder = BatchBuilder::new(Compression::None).producer(self.id, ProducerEpoch(0), sequence);
-        builder.append(now(), None, Some(b"v"));
-        builder.build().bytes()
+        batch(self.id, sequence)
     }
 
     /// Sends the record with this sequence until a leader decides, and returns its offset.
@@ -57,6 +55,12 @@ impl Producer {
         let response = self.leader().expect("it listens").call(0, &request).expect("an answer");
         !response.topics[0].partitions[0].active_producers.is_empty()
     }
+}
+
+fn batch(producer_id: ProducerId, sequence: i32) -> Bytes {
+    let mut builder = BatchBuilder::new(Compression::None).producer(producer_id, ProducerEpoch(0), sequence);
+    builder.append(now(), None, Some(b"v"));
+    builder.build().bytes()
 }
 
 #[expect(clippy::disallowed_methods, reason = "a producer is forgotten by the timestamps of its records")]
@@ -136,4 +140,20 @@ fn a_producer_that_slept_past_its_expiry_goes_on_with_any_sequence() {
     wait::until("the producer is forgotten", || (!producer.is_known()).then_some(()));
     assert_eq!([producer.send(7), producer.send(7)], [Ok(1), Ok(1)]);
     assert_eq!(producer.send(9), Err(ErrorCode::OutOfOrderSequenceNumber));
+}
+
+/// KAFKA-15591. A producer with no rejected batch may begin anywhere, as one does whose topic was deleted and created again.
+#[test]
+fn a_batch_does_not_overtake_the_rejected_first_batch_of_its_producer() {
+    let broker = Broker::start_default().expect("it starts");
+    let mut client = broker.client().expect("it listens");
+    let send = |client: &mut Client, producer_id, sequence| {
+        produce(client, batch(ProducerId(producer_id), sequence), 10_000).expect("a response")
+    };
+    assert_eq!(send(&mut client, 1, 0), Err(ErrorCode::UnknownTopicOrPartition));
+    requests::make_replicated_topic(&mut client, TOPIC, 1, 1, &[]);
+
+    assert_eq!(wait::until("the topic is served", || send(&mut client, 2, 40).ok()), 0);
+    assert_eq!(send(&mut client, 1, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
+    assert_eq!([0, 1].map(|sequence| send(&mut client, 1, sequence)), [Ok(1), Ok(2)]);
 }

@@ -12,6 +12,7 @@
 //! asked about a schema id (`produce/schemas.rs`).
 
 mod burst;
+mod overtaking;
 mod schemas;
 mod transaction;
 
@@ -38,6 +39,7 @@ use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 use ottla_security::acl::{Resource, Rights};
 
 use self::burst::Burst;
+use self::overtaking::{Overtaking, Sent};
 use self::schemas::Schemas;
 use self::transaction::Transaction;
 use crate::api::access::Access;
@@ -112,6 +114,7 @@ struct ProduceProgress {
     /// The last partition whose append has waited for its Redis stream to load.
     loading: Option<Arc<Partition>>,
     burst: Option<Burst>,
+    overtaking: Overtaking,
 }
 
 /// The reason for which appending has stopped.
@@ -157,7 +160,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
         return Outcome::later(queues::serve_dead_letters(broker.queues.clone(), authorized, request, call.memory));
     }
     let ProduceRequest { acks, timeout_ms, topic_data, transactional_id, .. } = request;
-    let topics: Vec<_> = topic_data.into_iter().map(|data| TopicOutcome::new(broker, &call, data)).collect();
+    let overtaking = Overtaking(call.connection.session.clone());
+    let topics: Vec<_> =
+        topic_data.into_iter().map(|data| TopicOutcome::new(broker, &call, &overtaking, data)).collect();
     let transaction = transactional_id.map_or(Ok(None), |id| Transaction::of(broker, &call, &id, &topics));
     let (required_acks, transaction) = match (transaction, acks) {
         (Err(failure), _) => (Err(failure), None),
@@ -184,6 +189,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
         memory,
         loading: None,
         burst,
+        overtaking,
     };
     let Some(transaction) = progress.transaction.take_if(|transaction| transaction.needs_coordinator()) else {
         return progress.finish(broker, connection);
@@ -263,10 +269,12 @@ impl ProduceProgress {
                     return AppendStatus::TurnOver;
                 }
                 let (index, mut offsets) = (batch.index, ResponseOffsets::UNKNOWN);
+                let sent = Sent { topic: &topic.name, topic_id: topic.topic_id, batch };
                 let admitted =
                     self.terms.as_ref().map_err(|failure| Halt::Rejected(failure.clone())).and_then(|terms| {
                         let partition = topic.partition(broker, index)?;
                         let guard = self.transaction.as_ref().map_or(Ok(None), |it| it.guard(&partition, batch))?;
+                        self.overtaking.check(sent, &partition)?;
                         if !self.rights.is_unlimited() && partition.config().queue.may_have_dead_letters {
                             if !terms.may_block {
                                 return Err(Halt::WouldBlock);
@@ -307,6 +315,10 @@ impl ProduceProgress {
                     Err(Halt::Unavailable(cause)) => Err(cause.into()),
                     Err(Halt::Rejected(failure)) => Err(failure),
                 };
+                match &result {
+                    Ok(_) => self.overtaking.on_appended(sent),
+                    Err(failure) => self.overtaking.on_rejected(sent, failure.code),
+                }
                 topic.partitions.push(PartitionOutcome { index, offsets, result });
                 topic.remaining.next();
             }
@@ -383,7 +395,7 @@ fn respond_when_acknowledged(
 
 impl TopicOutcome {
     /// The batches for an unknown id, or for a topic that the client may not write to, are refused here, before anybody looks into them.
-    fn new(broker: &Broker, call: &Call<'_>, data: TopicProduceData) -> TopicOutcome {
+    fn new(broker: &Broker, call: &Call<'_>, overtaking: &Overtaking, data: TopicProduceData) -> TopicOutcome {
         let TopicProduceData { mut name, topic_id, partition_data, .. } = data;
         let mut admit = || {
             if call.version >= TOPIC_IDS_FROM {
@@ -396,9 +408,11 @@ impl TopicOutcome {
         let mut remaining = partition_data.into_iter();
         let mut partitions = Vec::with_capacity(remaining.len());
         if let Err(code) = admit() {
-            let refused =
-                |index| PartitionOutcome { index, offsets: ResponseOffsets::UNKNOWN, result: Err(code.into()) };
-            partitions.extend(remaining.by_ref().map(|batch| refused(batch.index)));
+            for batch in remaining.by_ref() {
+                overtaking.on_rejected(Sent { topic: &name, topic_id, batch: &batch }, code);
+                let (index, offsets) = (batch.index, ResponseOffsets::UNKNOWN);
+                partitions.push(PartitionOutcome { index, offsets, result: Err(code.into()) });
+            }
         }
         TopicOutcome { name, topic_id, remaining, partitions }
     }

@@ -7,8 +7,11 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ottla_admin::backup::Request;
 use ottla_base::{BrokerId, Clock, Lane, Timestamp, Uuid, Workers};
+use ottla_broker::state_copy::StateCopy;
 use ottla_broker::topics::internal::is_internal_in;
-use ottla_broker::{Authorization, BrokerConfig, ClusterView, ControllerChannel, InterBroker, LogDirs, Partitions};
+use ottla_broker::{
+    Authorization, BrokerConfig, ClusterView, ControllerChannel, InterBroker, LogDirs, Partitions, TopicCreator,
+};
 use ottla_metadata::{AlterBackup, Image, Topic};
 use ottla_net::{Task, TaskScope, offload, timer};
 use ottla_settings::TopicSettings;
@@ -39,6 +42,10 @@ pub struct Parts {
     pub partitions: Partitions,
     /// Its log directories.
     pub log_dirs: LogDirs,
+    /// The store for the progress of a restored topic's readers.
+    pub state_copy: Arc<StateCopy>,
+    /// Creates the topic of their offsets.
+    pub topic_creator: Arc<TopicCreator>,
     /// Its settings.
     pub config: BrokerConfig,
     /// The authorizer and the audit log.

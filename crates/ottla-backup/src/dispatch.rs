@@ -26,6 +26,7 @@ pub(crate) fn serve(context: Arc<Context>, request: Request<Step>) -> BoxFuture<
             Step::Hold { cut_id, hold_max } => upload::hold(&context, cut_id, hold_max).await.map(done),
             Step::Release { cut_id } => upload::release(&context, cut_id).map(done),
             Step::Download { restore_id } => restore::download_of(&context, restore_id).map(done),
+            Step::RestoreOffsets(offsets) => restore::store_offsets(&context, offsets).await.map(done),
             Step::Disks => Ok(done(restore::own_disks(&context).await)),
             Step::HasApplied(offset) => Ok(done(context.image().metadata_offset >= offset)),
             Step::UsedTopics { as_of } => restore::own_used_topics(&context, as_of).map(done),

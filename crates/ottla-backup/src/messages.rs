@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ottla_admin::backup::Call;
-use ottla_base::{BrokerEpoch, DirectoryId, LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
+use ottla_base::{BrokerEpoch, DirectoryId, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId, TopicName, Uuid};
 use ottla_metadata::RootId;
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +44,8 @@ pub(crate) enum Step {
     PrepareLastPoint,
     /// Has a stopping broker take no more records.
     CloseLogs,
+    /// Has a group's coordinator store offsets for the topic that is being restored. Older versions reject it.
+    RestoreOffsets(GroupOffsets),
     /// A call that the sender has authorized.
     Operator(Call),
 }
@@ -65,6 +67,23 @@ pub(crate) struct Download {
     /// The disk that producers need, for which the restore has to be cancelled.
     #[serde(default)]
     pub(crate) shortage: Option<String>,
+}
+
+/// The committed offsets of one group in a topic that does not exist yet.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct GroupOffsets {
+    pub(crate) group: String,
+    pub(crate) topic: TopicName,
+    pub(crate) topic_id: TopicId,
+    pub(crate) offsets: Vec<SavedOffset>,
+}
+
+/// A committed offset at a point.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct SavedOffset {
+    pub(crate) partition: PartitionIndex,
+    pub(crate) offset: Offset,
+    pub(crate) metadata: String,
 }
 
 /// A file system that has log directories of a broker.

@@ -165,6 +165,7 @@ impl Broker {
         Broker {
             state_copy: Arc::new(StateCopy {
                 cluster: parts.cluster.clone(),
+                coordinators: parts.coordinators.clone(),
                 store: state_store.clone(),
                 queues: queues.clone(),
                 streams: streams.clone(),

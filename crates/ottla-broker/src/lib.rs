@@ -84,5 +84,6 @@ pub use quotas::{QuotaMetrics, Quotas, admit_login};
 pub use reports::{Lags, Readers, Reports, keep_history, lags_within, redis_groups_within};
 pub use streams::{StreamClient, UnknownOutcome};
 pub use telemetry::{Report, Series, Telemetry};
+pub use topics::creation::TopicCreator;
 pub use topics::internal::is_internal;
 pub use transactions::{TransactionMetrics, Transactions, end_transactions};

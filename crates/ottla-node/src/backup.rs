@@ -39,6 +39,8 @@ pub(crate) fn start(
         brokers: broker.inter_broker.clone(),
         partitions: broker.partitions.clone(),
         log_dirs: broker.log_dirs.clone(),
+        state_copy: broker.state_copy.clone(),
+        topic_creator: broker.topic_creator.clone(),
         config: broker.config.clone(),
         authorization: broker.authorization.clone(),
         clock: context.cluster_clock.clone(),

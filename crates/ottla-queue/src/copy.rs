@@ -1,4 +1,4 @@
-//! The stored queues of a partition on their way to its mirror. Offsets are the same there, and leader epochs and topic ids are not.
+//! The stored queues of a partition on their way to its mirror, or back from a backup. Offsets are the same there, and topic ids are not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,4 +34,16 @@ pub fn merge(own: &Entries, mut source: Entries, leader_epoch: LeaderEpoch) -> R
         }
     }
     Ok(source)
+}
+
+/// The entries of a partition that is restored under another name, where the queue of the group `from` is that of `to`. It has no
+/// schedules, because those of the original may still add the same jobs.
+pub fn renamed(entries: Entries, from: &str, to: &str) -> Result<Entries, Malformed> {
+    let mut renamed = Entries::new();
+    for (key, value) in entries.into_iter().filter(|(key, _)| !Schedules::owns(key)) {
+        let Key { group_id, part } = Key::decode(&key)?;
+        let group_id = if group_id == from { to } else { group_id };
+        renamed.insert(Key { group_id, part }.encode(), value);
+    }
+    Ok(renamed)
 }

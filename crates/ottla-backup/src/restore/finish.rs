@@ -12,6 +12,8 @@ use ottla_net::timer;
 
 use super::download::needs_operator;
 use super::empty_topics::{self, Removal};
+use super::offsets::restore_offsets;
+use super::queues::restore_queues;
 use super::sharing;
 use crate::context::Context;
 use crate::error::{Error, Result};
@@ -107,8 +109,26 @@ async fn try_to_end(
         survey.progress.stuck |= needs_operator(&error);
         return Err(error);
     }
+    if let RestoreScope::Topic { .. } = restore.scope {
+        let restored = Box::pin(restore_readers(context, restore)).await;
+        restored.inspect_err(|error| survey.progress.stuck |= needs_operator(error))?;
+    }
     import(context, restore, last_root, survey.ready.clone()).await?;
     Ok(true)
+}
+
+/// The readers of a single topic get their progress before it exists, or a running worker would get the finished jobs.
+async fn restore_readers(context: &Arc<Context>, restore: &Restore) -> Result<()> {
+    // The readers of a topic that has taken the name must stay as they are.
+    context.image().check_restore_target(&restore.scope).map_err(Error::Unavailable)?;
+
+    let root = context.bucket()?.same_root(restore.root).await?;
+    let saved = root.image()?;
+    for topic in restore.topics(&saved) {
+        restore_queues(context, restore, &root, &saved, &topic).await?;
+        restore_offsets(context, restore, &root, &saved, &topic).await?;
+    }
+    Ok(())
 }
 
 /// The progress of `restore`, as far as this broker knows it.

@@ -9,23 +9,20 @@ use ottla_coordinator::Record;
 use ottla_metadata::{Acl, AclResourceType, Image, RestoredTopic, Topic};
 
 use super::decisions::replay;
+use super::queues::DEAD_LETTER_TOPIC;
 use crate::context::Context;
 use crate::format::Root;
 
 /// The most bytes of an internal topic that a plan reads to find out if a warning applies.
 const READ_BYTES_MAX: u64 = 32 << 20;
 
-/// The config of a queue's group that names its dead-letter topic.
-const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
-
 /// What the topic had at the point, and the restored one lacks.
 #[derive(Default)]
 struct Ties {
     has_group_offsets: bool,
-    is_queue: bool,
+    is_renamed_queue: bool,
     /// The dead-letter topic of the queue with the topic's name, unless the cluster has it.
     lost_dead_letters: Option<String>,
-    is_stream: bool,
     /// The principals of its ACLs that do not cover the restored topic.
     principals: BTreeSet<String>,
     has_subjects: bool,
@@ -43,20 +40,21 @@ pub(super) async fn left_behind(
     let image = context.image();
     let settings = context.settings_of(&topic.source);
     let former_name = topic.source.name.as_str();
+    let is_renamed = topic.name != topic.source.name;
 
     // Subjects go by the topic's name, and outlive it in the registry of its own cluster.
-    let keeps_subjects = topic.name == topic.source.name && image.cluster_id == Some(root.summary.cluster_id);
+    let keeps_subjects = !is_renamed && image.cluster_id == Some(root.summary.cluster_id);
     let has_subjects =
         !keeps_subjects && may_have(context, root, saved.registry_topic(), |key| is_of_subject(key, former_name)).await;
     let offsets_topic = saved.topics.by_name(CONSUMER_OFFSETS);
-    let has_group_offsets = may_have(context, root, offsets_topic, |key| is_of_offset(key, former_name)).await;
+    let has_group_offsets =
+        is_renamed && may_have(context, root, offsets_topic, |key| is_of_offset(key, former_name)).await;
     let dead_letters = saved.group_configs.get(former_name).and_then(|configs| configs.get(DEAD_LETTER_TOPIC));
 
     let ties = Ties {
         has_group_offsets,
-        is_queue: topic.source.keeps_unfinished_jobs() || settings.queue_headers,
-        lost_dead_letters: dead_letters.filter(|name| image.topics.by_name(name).is_none()).cloned(),
-        is_stream: settings.redis_stream,
+        is_renamed_queue: is_renamed && (topic.source.keeps_unfinished_jobs() || settings.queue_headers),
+        lost_dead_letters: dead_letters.filter(|name| !is_renamed && image.topics.by_name(name).is_none()).cloned(),
         principals: uncovered_principals(&acls_of(saved, former_name), &acls_of(&image, topic.name.as_str())),
         has_subjects,
         checks_schemas: settings.key_schema_validation || settings.value_schema_validation,
@@ -70,27 +68,20 @@ impl Ties {
         let mut warnings = Vec::new();
         if self.has_group_offsets {
             warnings.push(format!(
-                "the committed offsets of consumer groups are not restored, so auto.offset.reset decides where they begin in \
-                 {name}: set them with `ottla group reset-offsets`"
+                "the committed offsets of consumer groups are not restored under another name, so auto.offset.reset decides \
+                 where they begin in {name}: set them with `ottla group reset-offsets`"
             ));
         }
-        if self.is_queue {
+        if self.is_renamed_queue {
             warnings.push(format!(
-                "the progress of a queue is not restored with its topic, so finished jobs can run again; nor are its schedules, its \
-                 settings and its dead letters: set it up with `ottla queue create {name}` and `ottla queue schedule`"
+                "the progress of group {former_name} goes to group {name}, without schedules and dead letters: give it a dead-letter \
+                 topic with `ottla queue create {name}`"
             ));
         }
         if let Some(topic) = &self.lost_dead_letters {
             warnings.push(format!(
                 "its dead letters were in another topic: `ottla topic restore {topic}` brings them back"
             ));
-        }
-        if self.is_stream {
-            warnings.push(
-                "a Redis stream is restored without its groups and their pending entries, and with the entries that XDEL or its last \
-                 trimming had only hidden"
-                    .to_owned(),
-            );
         }
         if !self.principals.is_empty() {
             let principals = first_few(&Vec::from_iter(&self.principals));
@@ -169,9 +160,8 @@ mod tests {
         let none = Ties::default;
         let table = [
             (Ties { has_group_offsets: true, ..none() }, "committed offsets"),
-            (Ties { is_queue: true, ..none() }, "its schedules, its settings and its dead letters"),
+            (Ties { is_renamed_queue: true, ..none() }, "group old goes to group new"),
             (Ties { lost_dead_letters: Some("dlq.old".to_owned()), ..none() }, "`ottla topic restore dlq.old`"),
-            (Ties { is_stream: true, ..none() }, "without its groups"),
             (Ties { principals: ["User:a".to_owned()].into(), ..none() }, "new lacks some that old had, of User:a"),
             (Ties { has_subjects: true, ..none() }, "has no schemas until new-key"),
             (Ties { has_subjects: true, checks_schemas: true, ..none() }, "rejects records until new-key"),

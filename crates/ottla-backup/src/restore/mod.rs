@@ -9,6 +9,7 @@
 //! - `caveats.rs`, `left_behind.rs`: what it does not bring back. `decisions.rs`: reads the coordinators' state at a point.
 //! - `download.rs`: fills the logs of one broker. `filling.rs`: one of them. `leftovers.rs`: discards those that nobody needs.
 //! - `finish.rs`: the coordinator's part. `sharing.rs`: spares a tiered topic the download of its evicted records.
+//! - `queues.rs`, `offsets.rs`: the progress of a single topic's readers.
 //! - `empty_topics.rs`: removes the empty topics of a cluster that is to be restored.
 
 mod caveats;
@@ -21,8 +22,10 @@ mod filling;
 mod finish;
 mod left_behind;
 mod leftovers;
+mod offsets;
 mod origin;
 mod plan;
+mod queues;
 mod search;
 mod sharing;
 mod space;
@@ -38,6 +41,7 @@ pub(crate) use self::download::download;
 pub(crate) use self::empty_topics::own_used_topics;
 pub(crate) use self::finish::{finish, progress, wait_for_brokers};
 pub(crate) use self::leftovers::clean_up;
+pub(crate) use self::offsets::store_offsets;
 pub(crate) use self::plan::plan;
 pub(crate) use self::search::choose;
 pub(crate) use self::space::own_disks;

@@ -2,10 +2,12 @@
 //!
 //! The source exports a partition's entries in `__queue_state` as they are at one moment (`export.rs`). The mirror holds them
 //! until it has the records that they refer to, and then replaces its own (`import.rs`). `messages.rs` has the call.
+//! `restore.rs` stores such state, and the offsets of consumer groups, for a topic that comes from a backup.
 
 mod export;
 mod import;
 mod messages;
+mod restore;
 
 use std::sync::Arc;
 
@@ -15,15 +17,18 @@ use ottla_protocol::ErrorCode;
 pub use self::import::Turn;
 pub(crate) use self::import::is_place_of_turns;
 pub use self::messages::{EXPORTS_MAX, ExportRequest, Exported, exports_of};
+pub use self::restore::SavedState;
+use crate::Coordinators;
 use crate::cluster::ClusterView;
 use crate::queues::Queues;
 use crate::state_store::StateStore;
 pub use crate::state_store::StateVersion;
 use crate::streams::{self, Streams};
 
-/// A broker's part in the copy of state, as a source and as a mirror.
+/// A broker's part in the copy of state, as a source, as a mirror and in a restore.
 pub struct StateCopy {
     pub(crate) cluster: ClusterView,
+    pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) store: Arc<StateStore>,
     pub(crate) queues: Arc<Queues>,
     pub(crate) streams: Arc<Streams>,

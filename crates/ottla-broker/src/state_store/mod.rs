@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ottla_base::{Clock, Instant, LeaderEpoch, Now, Offset};
+use ottla_base::{Clock, Instant, LeaderEpoch, Now, Offset, TopicId};
 use ottla_coordinator::{DeletedPartition, LoadError, LoadReport, PartitionId, QueueStateShard};
 use ottla_metadata::{Image, SHARE_FEATURE};
 use ottla_net::timer;
@@ -49,6 +49,11 @@ pub(crate) fn check_enabled(image: &Image) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::new(ErrorCode::UnsupportedVersion, "share groups are disabled until `ottla cluster upgrade` is run"))
+}
+
+/// True if the topic exists, or a restore is about to create it.
+fn may_have_state(image: &Image, topic_id: TopicId) -> bool {
+    image.topics.by_id(topic_id).is_some() || image.backup.restore.as_ref().is_some_and(|it| it.id == topic_id.0)
 }
 
 impl StateStore {
@@ -154,7 +159,7 @@ impl StateStore {
                     // Topics may have been deleted while the shard had no leader. After an error, the next load tries
                     // again. After a recovery, a missing topic may only be forgotten, and may be adopted.
                     if !image.is_deletion_paused() {
-                        let _ = shard.sweep(image.metadata_offset, |id| image.topics.by_id(id).is_some(), now.wall);
+                        let _ = shard.sweep(image.metadata_offset, |id| may_have_state(&image, id), now.wall);
                     }
                     let leader_epoch = LeaderEpoch(call.leader_epoch);
                     let metadata_offset = Offset(call.metadata_offset);

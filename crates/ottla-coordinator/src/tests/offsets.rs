@@ -182,3 +182,15 @@ fn offsets_of_deleted_partitions_are_deleted_in_all_groups() {
         assert_eq!(left.into_iter().map(|it| it.topic_partition).collect::<Vec<_>>(), [partition("orders", 1)]);
     }
 }
+
+#[test]
+fn offsets_are_restored_although_the_group_has_members() {
+    let mut coordinator = Coordinator::new();
+    coordinator.stable_group(1);
+    let request = committing(partition("orders", 0), 42);
+    assert_eq!(coordinator.commit(&request), Err(Error::UnknownMember));
+
+    let outcome = coordinator.shard.restore_offsets(&request, coordinator.now);
+    assert_eq!(coordinator.step(outcome), Ok(()));
+    assert_eq!(coordinator.committed(&partition("orders", 0)), Some(42));
+}

@@ -46,6 +46,19 @@ impl<W: PartitionWriter> GroupShard<W> {
         Ok(decision.results)
     }
 
+    /// Stores the offsets of a topic that is about to be restored. No member reads that yet, so the group need not be empty. Errors:
+    /// `FieldTooLong`, `OtherGroupType`, `Append`.
+    pub fn restore_offsets(&mut self, request: &CommitOffsets, now: Now) -> Outcome<Result<(), Error>> {
+        let result = self.try_restore_offsets(request, now);
+        self.outcome(result, Vec::new())
+    }
+
+    fn try_restore_offsets(&mut self, request: &CommitOffsets, now: Now) -> Result<(), Error> {
+        self.check_not_shared(&request.group_id)?;
+        let decision = request.decide(self.config(), now.wall)?;
+        Ok(self.append_in_parts(decision.records, now)?)
+    }
+
     /// TxnOffsetCommit. Like [`GroupShard::commit_offsets`], but the offsets are pending until [`GroupShard::end_transaction`]. The caller
     /// has made sure that the transaction's coordinator is going to send the marker.
     ///

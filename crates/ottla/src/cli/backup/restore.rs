@@ -52,8 +52,8 @@ pub(in crate::cli) struct RestoreCluster {
 
 /// The arguments of `ottla topic restore`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "The topic gets its records at their offsets, and its configs. No existing topic is replaced.
-A deleted topic comes from the last point that has it.
+#[command(after_help = "The topic gets its records at their offsets, its configs, and its readers' progress.
+No existing topic is replaced. A deleted topic comes from the last point that has it.
 
 Examples:
     ottla topic restore orders

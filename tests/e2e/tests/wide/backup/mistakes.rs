@@ -5,15 +5,19 @@ use anyhow::Result;
 use super::{failure, json, node_with, ottla, records, restore_and_take_over};
 
 #[test]
-fn a_deleted_stream_returns_with_its_ids() -> Result<()> {
+fn a_deleted_stream_returns_with_its_ids_and_its_groups() -> Result<()> {
     let bucket = tempfile::tempdir()?;
     let node = node_with(bucket.path());
     let mut redis = node.redis_client()?;
     redis.run("XADD sensor 5-1 degrees 20")?;
     let entries = redis.run("XRANGE sensor - +")?.entries()?;
+    redis.run("XGROUP CREATE sensor alarms 0")?;
+    redis.run("XREADGROUP GROUP alarms first STREAMS sensor >")?;
+    let pending = redis.run("XPENDING sensor alarms")?;
     redis.run("DEL sensor")?;
 
-    assert!(json(&node.bootstrap(), "topic restore sensor")["warnings"].to_string().contains("XDEL"));
+    ottla(&node.bootstrap(), "topic restore sensor", "");
+    assert_eq!(redis.run("XPENDING sensor alarms")?, pending);
     assert_eq!(redis.run("XRANGE sensor - +")?.entries()?, entries);
     assert!(redis.rejection("XADD sensor 5-1 degrees 21")?.contains("equal or smaller"));
     redis.run("XADD sensor 6-1 degrees 21").map(drop)

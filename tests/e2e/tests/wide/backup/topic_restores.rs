@@ -126,6 +126,32 @@ fn a_restore_names_only_what_stays_behind() -> Result<()> {
 
     assert_eq!(warnings("unread"), "[]");
     assert!(warnings("read").contains("committed offsets"));
-    assert!(warnings("mail").contains("schedules") && warnings("mail").contains("ottla topic restore dlq.mail"));
+    assert!(warnings("mail").contains("goes to group copy"));
+
+    ottla(broker, "topic delete mail --yes", "");
+    assert!(json(broker, "topic restore mail --dry-run")["warnings"].to_string().contains("topic restore dlq.mail"));
+    Ok(())
+}
+
+#[test]
+fn the_readers_of_a_restored_topic_continue_where_they_were() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let node = node_with(bucket.path());
+    let broker = &node.bootstrap();
+    let work = |queue| ottla(broker, &format!("queue work {queue} --exit -- cat"), "");
+    let consume = || ottla(broker, "consume pay --from beginning --group reader --exit", "");
+    ottla(broker, "queue create pay", "");
+    ottla(broker, "queue add pay paid", "");
+    assert_eq!([work("pay"), consume()], ["paid", "paid\n"]);
+    ottla(broker, "queue add pay open", "");
+    ottla(broker, "backup now", "");
+    ottla(broker, "topic delete pay --yes", "");
+
+    ottla(broker, "topic restore pay --as copy", "");
+    assert_eq!(work("copy"), "open");
+    assert!(ottla(broker, "config describe --group copy", "").contains("dlq.copy"));
+
+    ottla(broker, "topic restore pay", "");
+    assert_eq!([work("pay"), consume()], ["open", "open\n"]);
     Ok(())
 }

@@ -80,7 +80,8 @@ pub use record::{
     LeaderRecoveryState, Listener, LogPosition, MirroredPartitionRecord, MirroredTopicRecord, PartitionChangeRecord,
     PartitionRecord, ProducerIdsRecord, Record, RegisterControllerRecord, RemoveDelegationTokenRecord,
     RemoveMirrorRecord, RemoveTopicRecord, SecurityProtocol, TermRecord, TopicRecord, UnregisterBrokerRecord,
-    UnregisterControllerRecord, UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
+    UnregisterControllerRecord, UserScramCredentialRecord, WantedReplicasRecord, decode_records,
+    decode_records_without_acls, encode_records,
 };
 pub use request::{MalformedMessage, Request, RequestType, Response};
 pub use tiering::{LogStart, LogStartRecord, TIERING_ENABLE};

@@ -7,7 +7,10 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use ottla_admin::backup::RestorePoint;
 use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId, TopicName, Uuid};
-use ottla_metadata::{Image, IssuedIds, LogStart, LogStartRecord, Record, RootId, decode_records, encode_records};
+use ottla_metadata::{
+    DecodeError, Image, IssuedIds, LogStart, LogStartRecord, Record, RootId, decode_records,
+    decode_records_without_acls, encode_records,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{Archive, Object, PartitionKey, document};
@@ -148,14 +151,23 @@ impl Root {
         BASE64_STANDARD.decode(&self.contents.metadata).map_err(|_| Error::corrupt(&root_key(self.number())))
     }
 
-    /// The metadata.
+    /// The metadata without its ACLs, which can take seconds to index.
     pub(crate) fn image(&self) -> Result<Image> {
+        self.image_of(decode_records_without_acls)
+    }
+
+    /// All of the metadata.
+    pub(crate) fn image_with_acls(&self) -> Result<Image> {
+        self.image_of(decode_records)
+    }
+
+    fn image_of(&self, decode: fn(&[u8]) -> std::result::Result<Vec<Record>, DecodeError>) -> Result<Image> {
         if self.contents.point.is_none() {
             return Ok(Image::empty());
         }
         let unreadable =
             |error| Error::Rejected(format!("the metadata of point {} is unreadable: {error}", self.number()));
-        Ok(Image::from_snapshot(&decode_records(&self.snapshot()?).map_err(unreadable)?, Offset::ZERO))
+        Ok(Image::from_snapshot(&decode(&self.snapshot()?).map_err(unreadable)?, Offset::ZERO))
     }
 }
 

@@ -24,7 +24,8 @@ pub(crate) async fn plan(context: &Arc<Context>, request: &RestoreRequest) -> Re
     let running = image.backup.restore.as_ref();
 
     let Chosen { root, newest, mut warnings } = choose(context, request).await?;
-    let saved = root.image()?;
+    // Only the warnings about a single topic need the ACLs.
+    let saved = if request.topic.is_some() { root.image_with_acls()? } else { root.image()? };
     let scope = scope_of(context, request, &root, &saved)?;
 
     let restore = match running {

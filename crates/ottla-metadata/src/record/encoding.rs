@@ -43,10 +43,23 @@ pub fn encode_records(records: &[Record], out: &mut Vec<u8>) {
 /// Errors: [`DecodeError::NewerLevel`], [`DecodeError::UnknownType`] and [`DecodeError::UnknownVersion`] for records of a newer version,
 /// the others for damage.
 pub fn decode_records(bytes: &[u8]) -> Result<Vec<Record>, DecodeError> {
+    decode_list(bytes, decode_record)
+}
+
+/// Like [`decode_records`], but skips the ACLs and their marks, which can be most of a snapshot.
+pub fn decode_records_without_acls(bytes: &[u8]) -> Result<Vec<Record>, DecodeError> {
+    let records = decode_list(bytes, |body| match Reader(body).unsigned()? {
+        17 | 30 => Ok(None),
+        _ => decode_record(body).map(Some),
+    })?;
+    Ok(records.into_iter().flatten().collect())
+}
+
+fn decode_list<T>(bytes: &[u8], decode: fn(&[u8]) -> Result<T, DecodeError>) -> Result<Vec<T>, DecodeError> {
     let mut reader = Reader(bytes);
     let records = reader.list(|r| {
         let length = r.length()?;
-        decode_record(r.take(length)?)
+        decode(r.take(length)?)
     })?;
     if reader.0.is_empty() { Ok(records) } else { Err(DecodeError::Truncated) }
 }
@@ -573,6 +586,13 @@ mod tests {
         #[test]
         fn records_round_trip(records in prop::collection::vec(strategies::record(), 0..8)) {
             prop_assert_eq!(decode_records(&encoded(&records)), Ok(records));
+        }
+
+        #[test]
+        fn only_acls_and_their_marks_are_skipped(mut records in prop::collection::vec(strategies::record(), 0..8)) {
+            let bytes = encoded(&records);
+            records.retain(|record| !matches!(record, Record::Acl(_) | Record::AclMark(_)));
+            prop_assert_eq!(decode_records_without_acls(&bytes), Ok(records));
         }
 
         #[test]

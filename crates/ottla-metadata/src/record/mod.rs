@@ -22,7 +22,7 @@ mod tests;
 pub use codec::DecodeError;
 pub use credentials::{InitialUserRecord, RemoveDelegationTokenRecord, UserScramCredentialRecord};
 pub(crate) use encoding::level_of;
-pub use encoding::{decode_records, encode_records};
+pub use encoding::{decode_records, decode_records_without_acls, encode_records};
 pub use mirrors::{AclMarkRecord, MirroredPartitionRecord, MirroredTopicRecord, RemoveMirrorRecord};
 
 use std::fmt;

@@ -116,7 +116,26 @@ async fn ask(
     let web = Web::new(url, tls.clone()).ok_or("it names an invalid URL")?;
     let request = Request { response_bytes_max: RESPONSE_BYTES_MAX, ..request };
 
-    let response = web.send(&*seams.transport, &request).await.map_err(|error| format!("{web}: {error}"))?;
+    // TLS advises the trust store of Kafka's connections, which does not count here.
+    let explain =
+        |error: String| format!("{web}: {}", error.replace("ssl.truststore.location", "console.oidc.ssl.ca.location"));
+    let response = web.send(&*seams.transport, &request).await.map_err(explain)?;
     let json = plain_json::parse(response.body.as_bytes()).ok().filter(Value::is_object);
     json.ok_or_else(|| format!("{web}: the response, with status {}, is not a JSON object", response.status))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sasl::oauth::tests::stand_in::StandIn;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unknown_ca_names_the_consoles_setting() {
+        let [provider, other] = ["provider", "other"].map(|name| StandIn::start(name, |_| (200, Value::Null)));
+        let discovery = Discovery::new("https://provider".to_owned(), Some(other.ca.path().display().to_string()));
+
+        let error = discovery.fetch(&provider.seams).await.err().unwrap();
+
+        assert!(error.ends_with("(console.oidc.ssl.ca.location)"), "{error}");
+    }
 }

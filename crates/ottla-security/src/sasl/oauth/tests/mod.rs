@@ -3,4 +3,4 @@
 mod kubernetes;
 mod location;
 mod sign_on;
-mod stand_in;
+pub(super) mod stand_in;

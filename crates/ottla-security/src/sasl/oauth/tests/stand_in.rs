@@ -23,15 +23,18 @@ const ADDRESS: ([u8; 4], u16) = ([10, 0, 0, 1], 443);
 /// The status and the body for the head of a request.
 type Respond = dyn Fn(&str) -> (u16, Value) + Send + Sync;
 
-pub(super) struct StandIn {
+pub(in crate::sasl::oauth) struct StandIn {
     /// The seams of a node that reaches it.
-    pub(super) seams: Seams,
-    pub(super) ca: NamedTempFile,
+    pub(in crate::sasl::oauth) seams: Seams,
+    pub(in crate::sasl::oauth) ca: NamedTempFile,
     pub(super) scope: TaskScope,
 }
 
 impl StandIn {
-    pub(super) fn start(name: &str, respond: impl Fn(&str) -> (u16, Value) + Send + Sync + 'static) -> StandIn {
+    pub(in crate::sasl::oauth) fn start(
+        name: &str,
+        respond: impl Fn(&str) -> (u16, Value) + Send + Sync + 'static,
+    ) -> StandIn {
         let (entropy, address) = (Arc::new(SeededEntropy::new(1)), SocketAddr::from(ADDRESS));
         let host = SimNetwork::new(SimOptions::default(), entropy.clone()).host(name, address.ip());
         let (clock, workers) = (Arc::new(HandClock::default()), Arc::new(InlineWorkers));

@@ -176,6 +176,11 @@ fn the_check_of_a_record_is_bounded() {
         assert!(schema.encode("null").is_ok() && schema.encode("1").is_err());
     }
 
+    let link = |n: usize| json!({"items": {"$ref": format!("#/links/{}", n + 1)}});
+    let links: Vec<Value> = (0..5000).map(link).chain([json!(true)]).collect();
+    let through_items = parse(&json!({"$ref": "#/links/0", "links": links}), &[]).unwrap();
+    assert!(through_items.encode("null").unwrap_err().0.contains("different subschemas"));
+
     for pattern in ["^(a+)+$", "^(a+)+\\1$"] {
         let schema = parse(&json!({"pattern": pattern}), &[]).unwrap();
         assert!(schema.encode(&format!("\"{}!\"", "a".repeat(100))).is_err());

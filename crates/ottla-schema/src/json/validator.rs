@@ -28,6 +28,9 @@ const NAME_PATTERN_BYTES: usize = 32 << 10;
 /// The most subschemas that may apply within each other. The library follows them by recursion.
 const RECURSION_MAX: usize = 1000;
 
+/// The most subschemas that references lead to.
+const TARGETS_MAX: usize = 5000;
+
 /// The drafts by a part of their `$schema`. For a schema that names none, the first that it is valid in counts.
 const DRAFTS: [(&str, Draft); 5] = [
     ("/2020-12/", Draft::Draft202012),
@@ -57,11 +60,9 @@ struct PatternKeyword {
 impl Validator {
     /// Compiles the canonical `document`, which has `graph`.
     pub(super) fn new(document: &Json, imports: &[(String, Json)], graph: &Graph) -> Result<Validator, Error> {
-        // The library takes seconds to compile such a chain.
         let chain_length = chain_length(graph);
-        if chain_length > RECURSION_MAX {
-            return Err(unusable(&format!("it has a chain of more than {RECURSION_MAX} nested subschemas")));
-        }
+        check_references(graph, chain_length)?;
+
         let mut patterns = Compiler::default();
         let name_patterns = name_patterns(graph, &mut patterns).map_err(|error| unusable(&error))?;
         let patterns = Arc::new(Mutex::new(patterns));
@@ -135,6 +136,19 @@ impl<'a> Keyword<'a, InPlace> for PatternKeyword {
 
 fn unusable(problem: &str) -> Error {
     Error(format!("the schema cannot check records: {}", excerpt(problem)))
+}
+
+/// The library takes seconds to compile long chains of references, also through properties and items.
+fn check_references(graph: &Graph, chain_length: usize) -> Result<(), Error> {
+    if chain_length > RECURSION_MAX {
+        return Err(unusable(&format!("it has a chain of more than {RECURSION_MAX} nested subschemas")));
+    }
+    let rules = graph.nodes.iter().flat_map(|node| &node.rules);
+    let targets = rules.filter_map(|rule| if let Rule::Ref(target) = rule { Some(target) } else { None });
+    if BTreeSet::from_iter(targets).len() > TARGETS_MAX {
+        return Err(unusable(&format!("its references lead to more than {TARGETS_MAX} different subschemas")));
+    }
+    Ok(())
 }
 
 /// See [`Validator::name_patterns`]. An invalid pattern is left to the library, which knows whether it is ever used.

@@ -31,7 +31,8 @@ pub(super) const CODES: &[Explanation] = &[
     },
     Explanation {
         code: "config-overridden",
-        meaning: "A dynamic config overrides a value in the node's own configuration.",
+        meaning: "A dynamic config overrides a value in the node's own configuration. This is expected during a rolling restart \
+                  that changes a cluster-wide setting.",
         remedy: "To use the node's value, run `ottla config alter --broker ID --delete NAME`. If it was set for all \
                  brokers, pass `--cluster` instead of `--broker ID`.",
         page: None,

@@ -51,7 +51,7 @@ pub enum Lane {
     Search,
     /// Checks and encodes records by their schemas. It never gets more threads, because each job may take much memory.
     Validation,
-    /// Parses schemas for HTTP clients, one at a time.
+    /// Parses schemas for the registry and for HTTP clients, one at a time.
     Parsing,
 }
 

@@ -198,7 +198,7 @@ impl Leader {
         let hosted = hosted.clone();
         let clock = self.clock.clone();
         // The job holds the permit, because it goes on if this future is dropped.
-        offload(&*self.workers, Lane::Background, move || (analyze(&hosted, &submission, &*clock), permit).0).await
+        offload(&*self.workers, Lane::Parsing, move || (analyze(&hosted, &submission, &*clock), permit).0).await
     }
 
     /// Waits until clients may see the result.

@@ -68,7 +68,12 @@ impl Reader {
 
     /// The user for `name`. Providers keep an address as it was typed. Only ASCII is converted, since the Kelvin sign would become `k`.
     pub(super) fn user(&self, name: &str) -> Principal {
-        Principal::user(if self.user_claim == EMAIL { name.to_ascii_lowercase() } else { name.to_owned() })
+        Principal::user(if self.ignores_case() { name.to_ascii_lowercase() } else { name.to_owned() })
+    }
+
+    /// Returns true if the names of users are email addresses.
+    pub(super) fn ignores_case(&self) -> bool {
+        self.user_claim == EMAIL
     }
 
     /// The settings that decide who [is a member](Account::is_member), with an empty text between the lists.

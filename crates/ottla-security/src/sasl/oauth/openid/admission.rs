@@ -20,6 +20,8 @@ pub(in crate::sasl) struct Admission {
     reserved: BTreeSet<Principal>,
     /// Without an authorizer, an ACL would admit its user to everything.
     has_authorizer: bool,
+    /// True if names are converted to lower case, which those in ACLs are not.
+    ignores_case: bool,
 }
 
 /// The reason why an account is not admitted. It follows the user's name.
@@ -31,6 +33,8 @@ pub(in crate::sasl) enum Denial {
     Reserved,
     #[error("has no ACL, and is not in console.oidc.allowed.users, .domains or .groups")]
     Unknown,
+    #[error("is denied something as {0}, which would not apply: write that ACL in lower case")]
+    DeniedAs(Principal),
 }
 
 impl Admission {
@@ -43,6 +47,7 @@ impl Admission {
             linked: users(&settings.console.oidc_linked_users),
             reserved: super_users.chain(listed.into_iter().map(Principal::user)).collect(),
             has_authorizer: settings.authorization.has_authorizer(),
+            ignores_case: accounts.ignores_case(),
         }
     }
 
@@ -50,6 +55,9 @@ impl Admission {
     pub(in crate::sasl) fn check(&self, image: &Image, user: &Principal, is_member: bool) -> Result<(), Denial> {
         if [Principal::everybody(), Principal::anonymous()].contains(&user) {
             return Err(Denial::Placeholder);
+        }
+        if let Some(denied) = self.denied_in_capitals(image, user) {
+            return Err(Denial::DeniedAs(denied.clone()));
         }
         if self.linked.contains(user) {
             return Ok(());
@@ -63,5 +71,15 @@ impl Admission {
 
         let is_named = self.has_authorizer && grants().next().is_some();
         if is_named || is_member || self.allowed.contains(user) { Ok(()) } else { Err(Denial::Unknown) }
+    }
+
+    /// The principal of a DENY that is meant for `user`, but spells its address otherwise.
+    fn denied_in_capitals<'a>(&self, image: &'a Image, user: &Principal) -> Option<&'a Principal> {
+        if !self.ignores_case {
+            return None;
+        }
+        let mut denied =
+            image.acls.iter().filter(|acl| acl.permission == AclPermission::Deny).map(|acl| &acl.principal);
+        denied.find(|other| other.name() != user.name() && other.name().eq_ignore_ascii_case(user.name()))
     }
 }

@@ -170,6 +170,18 @@ async fn okta_has_the_verdict_and_the_groups_only_in_the_user_info() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_address_does_not_evade_a_deny_that_spells_it_with_capitals() {
+    let world = World::new(OKTA);
+    let verified = || json!({"email": "Ann@Example.com", "email_verified": true});
+    world.apply(Record::Acl(grant(ANN)));
+    world.apply(Record::Acl(acl(ANN, AclPermission::Deny, AclOperation::Write)));
+    world.check(&[ACLS, BY_EMAIL], verified(), verified(), Ok(ANN)).await;
+
+    world.apply(Record::Acl(acl("Ann@Example.com", AclPermission::Deny, AclOperation::Read)));
+    world.check(&[ACLS, BY_EMAIL], verified(), verified(), Err(NO_ACCESS)).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn entra_has_a_verdict_of_its_own_and_only_on_request() {
     let world = World::new(ENTRA);
     world.apply(Record::Acl(grant(ANN)));

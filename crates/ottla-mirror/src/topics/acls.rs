@@ -52,9 +52,25 @@ pub(super) async fn copy(context: &Context, mirror: &Mirror) -> Result<Vec<Probl
 
     let promoted = if revoked.is_empty() { Promoted::default() } else { Promoted::find(context, mirror).await };
     let (kept, deleted) = promoted.divide(&image.acls, revoked);
+    let still_mirrored = image.topics_of_mirror(mirror.mirror_id).map(|(topic, _)| topic.name.to_string());
+    let leaks = leaks(&kept, &still_mirrored.filter(|topic| !promoted.topics.contains(topic)).collect());
+
     extra.extend(kept);
     context.health.set_extra_acls(mirror.mirror_id, ExtraAcls::of(extra));
-    change(&context.local(&mirror.name), &missing, &deleted).await.map(|()| Vec::new())
+    change(&context.local(&mirror.name), &missing, &deleted).await.map(|()| leaks)
+}
+
+/// A problem for each revoked ALLOW that is `kept` for a promoted topic, but also opens one that is `still_mirrored`.
+fn leaks(kept: &[&Acl], still_mirrored: &BTreeSet<String>) -> Vec<Problem> {
+    let opens =
+        |acl: &&&Acl| acl.permission == AclPermission::Allow && acl.covers_any(AclResourceType::Topic, still_mirrored);
+    let describe = |acl| {
+        format!(
+            "the source has revoked the ACL '{acl}', which stays for a promoted topic but also covers mirrored ones: replace it with \
+             ACLs on the promoted topics"
+        )
+    };
+    kept.iter().filter(opens).map(|acl| Problem::new(ProblemKind::Other, describe(acl))).collect()
 }
 
 /// Copies the ACLs if the source responds soon, so that a failover does not keep a right that was just revoked.
@@ -231,6 +247,9 @@ mod tests {
         for (text, stays) in table {
             assert_eq!((kept.contains(&&acl(text)), deleted.contains(&&acl(text))), (stays, !stays), "{text}");
         }
+
+        let leaking = leaks(&kept, &BTreeSet::from(["payroll".to_owned()]));
+        assert!(matches!(&leaking[..], [only] if only.message.contains("User:cid")), "{leaking:?}");
 
         promoted.groups = None;
         assert!(promoted.uses(&acls, &acl("ann ALLOW GROUP orders")), "the groups are unknown");

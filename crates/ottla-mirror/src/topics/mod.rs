@@ -102,7 +102,8 @@ pub(crate) async fn unmirrored(context: &Context, mirror: &Mirror) -> Result<BTr
 /// Copies ACLs and schemas now, if `mirror` has them.
 pub(crate) async fn copy_extras(context: &Context, mirror: &Mirror) -> Vec<Problem> {
     let (acls, schemas) = tokio::join!(biased; acls::copy(context, mirror), schemas::copy(context, mirror));
-    let mut problems = [flatten(acls), flatten(schemas)].concat();
+    // An ACL that covers too much must not hold up the promotion that ends that.
+    let mut problems = [Vec::from_iter(acls.err()), flatten(schemas)].concat();
     // Both say the same about a source that cannot be used.
     problems.dedup();
     problems

@@ -30,6 +30,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) async fn before_stop(context: &Arc<Context>) {
     context.leader.lock().is_stopping = true;
+    warn_if_waiting(context, "stopping");
     if !writes_points(context) {
         return;
     }
@@ -42,7 +43,11 @@ pub(crate) async fn before_stop(context: &Arc<Context>) {
 pub(crate) async fn before_deletion(context: Arc<Context>, topics: Vec<TopicId>, time_max: Duration) {
     let image = context.image();
     let mut topics = topics.iter().filter_map(|topic_id| image.topics.by_id(*topic_id));
-    if !writes_points(&context) || topics.all(|topic| context.is_left_out(&image, topic)) {
+    if topics.all(|topic| context.is_left_out(&image, topic)) {
+        return;
+    }
+    warn_if_waiting(&context, "deleting topics");
+    if !writes_points(&context) {
         return;
     }
 
@@ -56,6 +61,14 @@ pub(crate) async fn before_deletion(context: Arc<Context>, topics: Vec<TopicId>,
             context.leader.lock().hung_after = Some(confirmed);
         }
         tracing::warn!(code = "last-point-missing", %error, "deleting topics without a complete last restore point");
+    }
+}
+
+/// A restored cluster cannot write to the bucket before it owns it.
+fn warn_if_waiting(context: &Context, action: &str) {
+    if context.image().pending_takeover().is_some() {
+        let error = "this restored cluster has not taken the bucket over yet";
+        tracing::warn!(code = "last-point-missing", error, "{action} without a last restore point");
     }
 }
 

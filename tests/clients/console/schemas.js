@@ -34,7 +34,9 @@ export async function schemas(tab, fixture, registry) {
 }
 
 const post = (fixture, body, query = "") => fixture.api(`/topics/users/records${query}`, { method: "POST", body });
-const prefix = (id) => Buffer.from([0, 0, 0, 0, id]);
+/** The bytes that begin a record with the schema `id`, in hex. A mirror makes the ids large. */
+const prefixBytes = (id) => id.toString(16).padStart(10, "0").match(/../g);
+const prefix = (id) => Buffer.from(prefixBytes(id).join(""), "hex");
 /** The first version of a user in Avro. The id is below 64, and so is the length of the name. */
 const encoded = (id, name) => Buffer.from([2 * id, 2 * name.length, ...Buffer.from(name)]);
 const values = async (tab) => (await tab.rows("Records")).map((row) => row[4]);
@@ -171,7 +173,7 @@ async function produce(tab, fixture, ids) {
 }
 
 async function records(tab, fixture, ids) {
-  await post(fixture, encoded(2, "Bob"), `?header=__value_schema_id:%00%00%00%00%${ids.first.toString(16).padStart(2, "0")}`);
+  await post(fixture, encoded(2, "Bob"), `?header=__value_schema_id:%${prefixBytes(ids.first).join("%")}`);
   await post(fixture, Buffer.concat([prefix(ids.json), Buffer.from(JSON.stringify({ [MARKUP]: "x" }))]));
   await post(fixture, Buffer.concat([prefix(ids.first), encoded(3, "Eve").subarray(0, 3)]));
   const ada = `schema ${ids.second} {"id":${LONG_MAX},"name":"${QUOTED}","home":{"city":"London"}}`;
@@ -191,11 +193,11 @@ async function records(tab, fixture, ids) {
   assert.match((await tab.download("CSV")).toString(), /"\{""id"":2,""name"":""Bob""\}"/);
 
   await tab.open("/topics/users/partitions/0/records/4");
-  await tab.shows(["00000000 00 00 00 00", `Not decoded: it does not fit schema ${ids.first}`]);
+  await tab.shows([`00000000 ${prefixBytes(ids.first).join(" ")}`, `Not decoded: it does not fit schema ${ids.first}`]);
   await tab.open("/topics/users/partitions/0/records/1");
   await tab.shows([`"ada"`, `"id": ${LONG_MAX}, "name": "${QUOTED}"`]);
   await tab.follow("Hex");
-  await tab.shows("00000000 00 00 00 00");
+  await tab.shows(`00000000 ${prefixBytes(ids.second).join(" ")}`);
   await tab.follow(`schema ${ids.second}`);
   await tab.shows('"name": "home"');
   await tab.follow("users-value");

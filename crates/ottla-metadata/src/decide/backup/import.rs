@@ -16,7 +16,7 @@ use crate::tiering::RECOVERED_POINT;
 use crate::{
     ConfigRecord, ConfigResource, Context, DELETION_PAUSED_AT, Decide as _, Image, IssuedIds, Partition,
     ProducerIdsRecord, Record, Restore, RestoreCluster, RestoreScope, RestoredTopic, SCHEMA_ID_MIN, Topic,
-    decode_records, skip_epoch,
+    TopicMirror, decode_records, skip_epoch,
 };
 
 /// The beginnings of cluster settings that are about the former nodes, or about their past.
@@ -91,9 +91,10 @@ impl Import {
         if let RestoreScope::Topic { name, .. } = &restore.scope {
             let known = issued.leader_epoch.max(image.former_epochs.first_epoch(name));
             for restored in topics {
+                let mirror = promoted_part(&restored);
                 let mut topic = placed(context, restored, LeaderEpoch(skip_epoch(known.0, self.now)));
                 Arc::make_mut(&mut topic.configs).insert(DELETION_PAUSED_AT.to_owned(), self.now.0.max(0).to_string());
-                topic_records(&Topic { mirror: None, ..topic }, &mut records);
+                topic_records(&Topic { mirror, ..topic }, &mut records);
             }
             return Ok(records);
         }
@@ -178,6 +179,12 @@ fn is_imported(image: &Image, restore: &Restore, record: &Record) -> bool {
         | Record::LogStart(_)
         | Record::Fragment(_) => false,
     }
+}
+
+/// A promoted topic that returns under its name keeps the ends of its copies, below which schema ids are those of the source.
+fn promoted_part(restored: &RestoredTopic) -> Option<Arc<TopicMirror>> {
+    let RestoredTopic { source, name, .. } = restored;
+    source.mirror.clone().filter(|_| !source.is_mirrored() && *name == source.name)
 }
 
 fn placed(context: &Context<'_>, restored: RestoredTopic, leader_epoch: LeaderEpoch) -> Topic {

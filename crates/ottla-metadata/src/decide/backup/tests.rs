@@ -4,7 +4,10 @@ use ottla_base::{LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 
 use super::*;
 use crate::testing::{Cluster, name, new_topic};
-use crate::{Bootstrap, Defaults, Error, IssuedIds, LogStart, encode_records};
+use crate::{
+    Bootstrap, Defaults, Ending, Error, IssuedIds, LogStart, MirroredTopic, MirroredTopicRecord, Record, TopicState,
+    encode_records,
+};
 
 const ID: Uuid = Uuid([9; 16]);
 const WHOLE: RestoreScope = RestoreScope::Cluster { is_drill: false, audit_topic: None };
@@ -244,5 +247,23 @@ fn a_restored_topic_is_tiered_only_if_it_shares_chunks() {
 
         let copy = cluster.image.topics.by_id(TopicId(ID)).unwrap();
         assert_eq!(copy.log_starts.get(&PartitionIndex(0)).map(|it| it.offset), shares_chunks.then_some(Offset(5)));
+    }
+}
+
+#[test]
+fn a_promoted_topic_that_is_restored_under_its_name_knows_its_copied_records() {
+    let promoted = TopicState::Promoted(Ending::Promote);
+    for (state, new_name, kept) in
+        [(promoted, "t", Some(promoted)), (promoted, "copy", None), (TopicState::Mirroring, "t", None)]
+    {
+        let saved = original().image;
+        let topic_id = saved.topics.by_name("t").unwrap().topic_id;
+        let state = MirroredTopic { mirror_id: ID, source_topic_id: None, origin_id: None, keep_ms: None, state };
+        let saved = saved.apply(&[Record::MirroredTopic(MirroredTopicRecord { topic_id, state })], Offset(1_000));
+
+        let mut cluster = cluster_of(3);
+        cluster.submit(&begin(RestoreScope::Topic { source: topic_id, name: name(new_name) })).unwrap();
+        cluster.submit(&finish(&saved, &cluster)).unwrap();
+        assert_eq!(cluster.image.topics.by_name(new_name).unwrap().mirror_state(), kept);
     }
 }

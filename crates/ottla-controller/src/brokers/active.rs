@@ -221,17 +221,33 @@ impl Handle {
     pub(crate) async fn confirm_active(&self) -> Result<u64, Error> {
         // Without the lease there is no hope, and callers should try another controller at once.
         self.check_lease().await?;
-        self.term_by(ReadPolicy::ReadIndex, self.inner.options.lease()).await
+        self.term_by_round_trip(self.inner.options.lease()).await
     }
 
     /// Like [`Handle::confirm_active`], but without a round trip: the majority may have moved on within the last lease
     /// (`quorum/takeover.rs`). That is enough for sessions, which last longer, and which only a record in the log ends.
+    ///
+    /// The image has all changes of earlier terms. It may lack the newest one, which takes seconds to apply if it is large.
     pub(crate) async fn check_lease(&self) -> Result<u64, Error> {
-        self.term_by(ReadPolicy::LeaseRead, self.inner.options.election_timeout).await
+        let raft = &self.inner.raft;
+        let term = async {
+            let lease = raft.get_read_linearizer(ReadPolicy::LeaseRead).await.map_err(read_error)?;
+            let progress = lease.try_await_ready(raft, Some(Duration::ZERO)).await.map_err(|_| Error::Stopped)?;
+            let (Ok(state) | Err(state)) = &progress;
+            let first_entry = state.noop_log_id();
+            if progress.is_err() {
+                let wait = raft.wait(None);
+                let applied = wait.applied_index_at_least(Some(first_entry.index()), "the term's first entry").await;
+                applied.map_err(|_| Error::Stopped)?;
+            }
+            Ok(first_entry.committed_leader_id().term)
+        };
+        let term = timer::timeout(self.inner.options.election_timeout, self.inner.scope.enter(term)).await;
+        term.unwrap_or(Err(Error::NotActive { active: None }))
     }
 
-    async fn term_by(&self, policy: ReadPolicy, timeout: Duration) -> Result<u64, Error> {
-        let confirmed = self.inner.scope.enter(self.inner.raft.ensure_linearizable(policy));
+    async fn term_by_round_trip(&self, timeout: Duration) -> Result<u64, Error> {
+        let confirmed = self.inner.scope.enter(self.inner.raft.ensure_linearizable(ReadPolicy::ReadIndex));
         // A controller that loses its majority just after its election would wait for its first entry.
         let confirmed = timer::timeout(timeout, confirmed).await;
         let confirmed = confirmed.map_err(|_| Error::NotActive { active: None })?;
@@ -247,7 +263,7 @@ impl Handle {
                     return;
                 }
                 // A new leader has its lease only after a round trip, and the broker of the old one should be fenced right then.
-                _ = self.term_by(ReadPolicy::ReadIndex, INTERVAL).await;
+                _ = self.term_by_round_trip(INTERVAL).await;
                 continue;
             }
             match self.check_lease().await {

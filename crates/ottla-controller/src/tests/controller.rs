@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use ottla_base::{BrokerId, DirectoryId, ProducerId, Uuid};
+use ottla_base::testing::HandWorkers;
+use ottla_base::{BrokerId, DirectoryId, Job, Lane, ProducerId, Saturated, Uuid, Workers};
 use ottla_metadata::{AllocateProducerIds, Bootstrap, CreateTopics, Image, ProducerIdBlock, RegisterBroker};
 use ottla_net::timer;
 use ottla_storage::Ballast;
@@ -14,7 +15,7 @@ use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{self, Disk, Open, ensure_dir};
 
 use crate::testing::{Node, founding, new_disk, options, registration, simulate};
-use crate::{Error, Options, StartError};
+use crate::{Error, Handle, Options, Seams, StartError};
 
 /// Registers broker 7 and takes `blocks` of producer ids, one entry each.
 async fn take_producer_ids(node: &Node, start: u64, blocks: usize) -> ProducerId {
@@ -79,6 +80,37 @@ fn large_concurrent_requests_are_split_into_several_entries() {
             task.await.expect("it ends");
         }
         assert!(node.handle.is_active());
+    });
+}
+
+/// Workers whose background jobs wait until the test runs them.
+#[derive(Debug)]
+struct HeldBackground {
+    background: Arc<HandWorkers>,
+    others: Arc<dyn Workers>,
+}
+
+impl Workers for HeldBackground {
+    fn submit(&self, lane: Lane, job: Job) -> Result<(), Saturated> {
+        if lane == Lane::Background { self.background.submit(lane, job) } else { self.others.submit(lane, job) }
+    }
+}
+
+#[test]
+fn the_controller_stays_active_while_it_applies_a_large_change() {
+    simulate(3, async {
+        let (scope, seams) = Node::surroundings(&new_disk(), 1);
+        let background = Arc::new(HandWorkers::default());
+        let workers = Arc::new(HeldBackground { background: background.clone(), others: seams.workers.clone() });
+        let start = Handle::start(Options { founding: founding(), ..options(1) }, Seams { workers, ..seams });
+        let controller = scope.enter(start).await.expect("the disk is sound");
+
+        let large = RegisterBroker { rack: Some("x".repeat(5 << 20)), ..registration(1) };
+        let unanswered = timer::timeout(Duration::from_secs(1), controller.submit(large)).await;
+        assert!(unanswered.is_err() && controller.image().has_fragments());
+        assert!(background.jobs_waiting() > 0);
+
+        assert!(controller.has_quorum().await);
     });
 }
 

@@ -291,6 +291,8 @@ pub struct QueueTotals {
     pub accepted: u64,
     /// Releases by members.
     pub released: u64,
+    /// Deliveries that were given back without using an attempt, as are those that do not fit into a take.
+    pub deferred: u64,
     /// Rejected records.
     pub rejected: u64,
     /// Locks that have expired.

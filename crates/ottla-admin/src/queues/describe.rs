@@ -108,7 +108,7 @@ pub struct QueuePartition {
 /// The counts of a queue. Those of a partition begin at 0 when it gets a new leader, or its leader restarts.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, JsonSchema)]
 pub struct QueueTotals {
-    /// Deliveries.
+    /// Deliveries, without those that were given back unseen or deferred.
     pub delivered: u64,
     /// Accepted jobs.
     pub accepted: u64,
@@ -266,7 +266,7 @@ impl QueueTotals {
     }
 
     fn add(&mut self, other: &wire::QueueTotals) {
-        self.delivered += other.delivered;
+        self.delivered += other.delivered.saturating_sub(other.deferred);
         self.accepted += other.accepted;
         self.released += other.released;
         self.rejected += other.rejected;

@@ -129,6 +129,7 @@ impl Queue {
                 self.finish(offsets, held.count, Outcome::Completed, text);
             }
             AckKind::Release if note.as_ref().is_some_and(|note| note.is_deferral) => {
+                self.totals.deferred += len(&offsets);
                 let pause = Duration::from_millis(note.as_ref().and_then(|note| note.delay_ms).unwrap_or(0));
                 self.retry_after(offsets, Condition { count: held.count.saturating_sub(1), ..held }, pause, now);
             }

@@ -87,6 +87,8 @@ fn a_deferral_uses_no_attempt() {
         AckKind::Release,
         AckNote { delay_ms: Some(500), is_deferral: true, ..AckNote::default() },
     );
+    let totals = leader.queue().totals();
+    assert_eq!((totals.delivered, totals.deferred, totals.released), (1, 1, 0));
     leader.fail_over();
     assert!(matches!(leader.job(0).state, JobState::Delayed { .. }) && leader.fetch("a", 1).is_empty());
 

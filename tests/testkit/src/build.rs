@@ -12,8 +12,11 @@ use crate::home::run_text;
 /// The variable that names another binary than that of the working tree.
 pub(crate) const OTTLA_BIN: &str = "OTTLA_BIN";
 
-/// The commit of the last release, which is also the last one without manifests.
-const RELEASED_COMMIT: &str = "b438e408";
+/// The commit of the last release.
+const RELEASED_COMMIT: &str = "901de65d";
+
+/// The commit of the last release that had no manifests.
+const BEFORE_MANIFEST_COMMIT: &str = "b438e408";
 
 /// The commit of the last release that had no journal.
 const BEFORE_JOURNAL_COMMIT: &str = "e4668d7";
@@ -46,6 +49,11 @@ fn build() -> Result<PathBuf> {
 /// The debug binary of the last release, which is built from the repository's history if the target directory does not have it.
 pub fn released_binary() -> Result<PathBuf> {
     binary_of(RELEASED_COMMIT)
+}
+
+/// Like [`released_binary`], for the last release that had no manifests.
+pub fn binary_before_manifest() -> Result<PathBuf> {
+    binary_of(BEFORE_MANIFEST_COMMIT)
 }
 
 /// Like [`released_binary`], for the last release that had no journal.

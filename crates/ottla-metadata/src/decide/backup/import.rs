@@ -15,8 +15,8 @@ use crate::snapshot::topic_records;
 use crate::tiering::RECOVERED_POINT;
 use crate::{
     ConfigRecord, ConfigResource, Context, DELETION_PAUSED_AT, Decide as _, Image, IssuedIds, Partition,
-    ProducerIdsRecord, Record, Restore, RestoreCluster, RestoreScope, RestoredTopic, SCHEMA_ID_MIN, Topic,
-    TopicMirror, decode_records, skip_epoch,
+    ProducerIdsRecord, Record, Restore, RestoreCluster, RestoreScope, RestoredTopic, SCHEMA_ID_MIN, Topic, TopicMirror,
+    decode_records, skip_epoch,
 };
 
 /// The beginnings of cluster settings that are about the former nodes, or about their past.

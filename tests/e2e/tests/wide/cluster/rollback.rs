@@ -12,7 +12,7 @@ use crate::queues::support::ottla;
 #[test]
 #[ignore = "builds an earlier release: cargo xtask soak rollback"]
 fn a_cluster_can_go_back_until_its_upgrade() -> Result<()> {
-    let released = build::released_binary()?;
+    let released = build::binary_before_manifest()?;
     let mut cluster = ClusterPlan::combined(3).binary(&released).start()?;
     let bootstrap = cluster.bootstrap();
     let run = |command: &str, input: &str| ottla(&bootstrap, command, input);

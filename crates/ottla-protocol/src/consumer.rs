@@ -14,9 +14,11 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes};
 use ottla_base::CollectMap as _;
 
+use crate::fields::{FieldError, Reader, put_len, put_string};
+
 const VERSION_MAX: i16 = 3;
 
-/// The length of a null string, and of null bytes.
+/// The length of null bytes.
 const NULL: i32 = -1;
 
 /// Partition indexes by topic name, in the order of a message.
@@ -24,11 +26,6 @@ pub type NamedPartitions = Vec<(Arc<str>, Vec<i32>)>;
 
 /// Partition indexes by topic name, sorted by topic.
 pub type Partitions = BTreeMap<String, Vec<i32>>;
-
-/// The bytes are truncated, or have a negative length or a string that is not UTF-8.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("malformed subscription or assignment")]
-pub struct DecodeError;
 
 /// The metadata of a consumer's protocol in JoinGroup.
 #[derive(Debug, PartialEq, Eq)]
@@ -54,12 +51,12 @@ pub struct Assignment {
 
 impl Subscription {
     /// Decodes a subscription.
-    pub fn decode(bytes: &[u8]) -> Result<Subscription, DecodeError> {
-        let mut reader = Reader(bytes);
+    pub fn decode(bytes: &[u8]) -> Result<Subscription, FieldError> {
+        let mut reader = Reader::new(bytes);
         let version = reader.i16()?.clamp(0, VERSION_MAX);
         let topics = reader.array(Reader::string)?;
-        reader.user_data()?;
-        let owned = if version >= 1 { reader.partitions()? } else { Vec::new() };
+        user_data(&mut reader)?;
+        let owned = if version >= 1 { partitions(&mut reader)? } else { Vec::new() };
         let _generation_id = if version >= 2 { reader.i32()? } else { -1 };
         let rack_id = if version >= 3 { reader.nullable_string()?.filter(|rack| !rack.is_empty()) } else { None };
         Ok(Subscription { version, topics, owned, rack_id })
@@ -67,7 +64,7 @@ impl Subscription {
 
     /// Decodes only the topics of a subscription, and ignores the bytes after them.
     pub fn topics_of(bytes: &[u8]) -> Option<Vec<String>> {
-        let mut reader = Reader(bytes);
+        let mut reader = Reader::new(bytes);
         reader.i16().ok()?;
         Some(reader.array(Reader::string).ok()?.iter().map(ToString::to_string).collect())
     }
@@ -87,13 +84,13 @@ impl Subscription {
 
 impl Assignment {
     /// Decodes an assignment. No bytes are an empty one, as for a member that the leader left out.
-    pub fn decode(bytes: &[u8]) -> Result<Assignment, DecodeError> {
+    pub fn decode(bytes: &[u8]) -> Result<Assignment, FieldError> {
         if bytes.is_empty() {
             return Ok(Assignment::default());
         }
-        let mut reader = Reader(bytes);
+        let mut reader = Reader::new(bytes);
         let _version = reader.i16()?;
-        Ok(Assignment { partitions: reader.partitions()?, has_user_data: !reader.user_data()?.is_empty() })
+        Ok(Assignment { partitions: partitions(&mut reader)?, has_user_data: !user_data(&mut reader)?.is_empty() })
     }
 
     /// Decodes only the partitions of an assignment, and ignores the bytes after them.
@@ -101,9 +98,10 @@ impl Assignment {
         if bytes.is_empty() {
             return Some(Partitions::new());
         }
-        let mut reader = Reader(bytes);
+        let mut reader = Reader::new(bytes);
         reader.i16().ok()?;
-        Some(reader.partitions().ok()?.into_iter().map(|(topic, indexes)| (topic.to_string(), indexes)).collect_map())
+        let named = partitions(&mut reader).ok()?;
+        Some(named.into_iter().map(|(topic, indexes)| (topic.to_string(), indexes)).collect_map())
     }
 
     /// Encodes an assignment without user data, for a consumer whose subscription has `version`.
@@ -123,65 +121,14 @@ impl Assignment {
     }
 }
 
-fn put_len(out: &mut Vec<u8>, len: usize) {
-    out.put_i32(i32::try_from(len).expect("a message is below 2 GiB"));
+/// Reads nullable bytes; null is returned as empty.
+fn user_data<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], FieldError> {
+    let len = reader.nullable_len()?;
+    reader.take(len.unwrap_or(0))
 }
 
-fn put_string(out: &mut Vec<u8>, text: &str) {
-    out.put_i16(i16::try_from(text.len()).expect("topic names are short"));
-    out.put_slice(text.as_bytes());
-}
-
-/// The unread rest of a message.
-struct Reader<'a>(&'a [u8]);
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, len: i32) -> Result<&'a [u8], DecodeError> {
-        self.0.split_off(..usize::try_from(len).map_err(|_| DecodeError)?).ok_or(DecodeError)
-    }
-
-    fn fixed<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
-        let (taken, rest) = self.0.split_first_chunk().ok_or(DecodeError)?;
-        self.0 = rest;
-        Ok(*taken)
-    }
-
-    fn i16(&mut self) -> Result<i16, DecodeError> {
-        self.fixed().map(i16::from_be_bytes)
-    }
-
-    fn i32(&mut self) -> Result<i32, DecodeError> {
-        self.fixed().map(i32::from_be_bytes)
-    }
-
-    fn nullable_string(&mut self) -> Result<Option<Arc<str>>, DecodeError> {
-        match self.i16()?.into() {
-            NULL => Ok(None),
-            len => Ok(Some(str::from_utf8(self.take(len)?).map_err(|_| DecodeError)?.into())),
-        }
-    }
-
-    fn string(&mut self) -> Result<Arc<str>, DecodeError> {
-        self.nullable_string()?.ok_or(DecodeError)
-    }
-
-    /// Reads nullable bytes; null is returned as empty.
-    fn user_data(&mut self) -> Result<&'a [u8], DecodeError> {
-        match self.i32()? {
-            NULL => Ok(&[]),
-            len => self.take(len),
-        }
-    }
-
-    /// Reads an array. Memory grows with the elements that are read, so a forged length reserves none.
-    fn array<T>(&mut self, element: impl Fn(&mut Self) -> Result<T, DecodeError>) -> Result<Vec<T>, DecodeError> {
-        let len = usize::try_from(self.i32()?).map_err(|_| DecodeError)?;
-        (0..len).map(|_| element(self)).collect()
-    }
-
-    fn partitions(&mut self) -> Result<NamedPartitions, DecodeError> {
-        self.array(|reader| Ok((reader.string()?, reader.array(Reader::i32)?)))
-    }
+fn partitions(reader: &mut Reader<'_>) -> Result<NamedPartitions, FieldError> {
+    reader.array(|reader| Ok((reader.string()?, reader.array(Reader::i32)?)))
 }
 
 #[cfg(test)]
@@ -219,7 +166,7 @@ mod tests {
     fn truncated_or_forged_messages_are_rejected() {
         let whole = Assignment::encode(0, &[("orders".into(), vec![1, 2])]);
         for len in 1..whole.len() {
-            assert_eq!(Assignment::decode(&whole[..len]), Err(DecodeError), "{len}");
+            assert_eq!(Assignment::decode(&whole[..len]), Err(FieldError::Truncated), "{len}");
             let lacks_only_user_data = len >= whole.len() - 4;
             assert_eq!(Assignment::partitions_of(&whole[..len]).is_some(), lacks_only_user_data, "{len}");
         }

@@ -19,6 +19,7 @@ pub mod dead;
 mod encoded;
 mod error_code;
 mod fetch_window;
+pub mod fields;
 pub mod findings;
 mod follower_log;
 mod follower_proof;

@@ -5,6 +5,7 @@
 //! - `group/shard/`: [`GroupShard`], which the broker calls with one method for each request. The method decides, appends and applies.
 //! - `group/classic/`: members and rebalances. `group/offsets/`: committed offsets and their retention.
 //! - `transaction/`: [`TransactionShard`], the same for transactional ids.
+//! - `group/assigned/`: the members and epochs of consumer, share and streams groups.
 //! - `group/consumer/`: groups whose coordinator assigns the partitions (KIP-848), with an [`Assignor`] of `assignor/`.
 //! - `queue_state/`: [`QueueStateShard`], which stores the state of queues for the leaders of their partitions.
 //! - `group/share/`: share groups (KIP-932): their members, and the topics in which they have queues.
@@ -53,7 +54,7 @@ pub use group::offsets::{Advance, CommitOffsets, DeleteOffsets, DeletedPartition
 pub use group::shard::{
     Completion, GroupProgress, GroupShard, ItemResults, Outcome, ParkedReply, PartitionProgress, Ticket,
 };
-pub use group::share::{DescribedShareGroup, DescribedShareMember, QueueChange, QueueWork, ShareHeartbeat};
+pub use group::share::{QueueChange, QueueWork, ShareHeartbeat};
 pub use group::streams::{
     ChangelogOffsets, DescribedStreamsGroup, DescribedStreamsMember, EndpointPartitions, Endpoints, StatusCode,
     StreamsHeartbeat, StreamsReply, StreamsStatus,
@@ -61,14 +62,12 @@ pub use group::streams::{
 pub use ottla_base::Now;
 pub use partitions::{PartitionId, Partitions, by_topic};
 pub use queue_state::{LeasedState, QueueStateError, QueueStateShard, StateWrite, split_state_key};
-pub use record::consumer::{
-    ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Held, Progress, ResolvedExpression,
-    TargetEpoch,
+pub use record::{
+    ClassicMember, CommittedOffset, ConsumerMember, ConsumerRecord, CopartitionGroup, CurrentAssignment, CurrentTasks,
+    DecodeError, Encoded, Endpoint, GroupEpoch, GroupMember, GroupMetadata, GroupRecord, Held, HeldTasks,
+    InternalTopic, KnownTopic, MemberMetadata, Progress, QueueTopics, Record, ResolvedExpression, ShareAssignment,
+    ShareMember, ShareRecord, StreamsMember, StreamsRecord, Subtopology, TargetEpoch, Topology, TransactionRecord,
 };
-pub use record::share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
-pub use record::streams::{CurrentTasks, Endpoint, HeldTasks, StreamsEpoch, StreamsMember, StreamsRecord};
-pub use record::topology::{CopartitionGroup, InternalTopic, Subtopology, Topology};
-pub use record::{CommittedOffset, DecodeError, Encoded, GroupMetadata, MemberMetadata, Record, TransactionRecord};
 pub use runtime::{LoadError, LoadReport, PartitionWriter, Producer, ReadError, SkippedRecord, partition_for};
 pub use tasks::{Role, Task, TaskOffsets, Tasks, by_subtopology};
 pub use transaction::{

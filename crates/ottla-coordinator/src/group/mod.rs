@@ -1,6 +1,7 @@
 //! A group: its members, as one of four protocols keeps them, and its committed offsets.
 //!
 //! - `classic/`: membership and rebalances, one file per request. Most of it lives in memory only; what a rebalance ends with is recorded.
+//! - `assigned/`: the members and epochs that the next three have in common.
 //! - `consumer/`: membership where the coordinator assigns the partitions (KIP-848). All of it but the timeouts is recorded.
 //! - `share/`: membership of a share group (KIP-932), which has queues in place of committed offsets.
 //! - `streams/`: membership of a streams group (KIP-1071), whose coordinator assigns tasks.
@@ -10,6 +11,7 @@
 //! Only the shard appends: an operation changes a copy of the membership, or returns records. The shard appends the records, and only then
 //! installs the copy or applies the records.
 
+pub(crate) mod assigned;
 pub(crate) mod classic;
 pub(crate) mod consumer;
 pub(crate) mod offsets;
@@ -95,12 +97,13 @@ impl Group {
 
     /// The group as ListGroups returns it.
     pub(crate) fn list(&self, group_id: &Arc<str>) -> ListedGroup {
-        match self.kind() {
-            Kind::Classic(group) => group.list(group_id),
-            Kind::Consumer(group) => group.list(group_id),
-            Kind::Share(group) => group.list(group_id),
-            Kind::Streams(group) => group.list(group_id),
-        }
+        let (group_type, state) = match self.kind() {
+            Kind::Classic(group) => return group.list(group_id),
+            Kind::Consumer(group) => ("consumer", group.state()),
+            Kind::Share(group) => ("share", group.state()),
+            Kind::Streams(group) => ("streams", group.state()),
+        };
+        ListedGroup { group_id: group_id.clone(), group_type, protocol_type: group_type.into(), state }
     }
 
     /// The tombstones that delete an empty group that is no share group: one for each offset, and last the group's own.

@@ -5,11 +5,12 @@
 //! | lease | version 0 as i16, topic id, partition i32 | version 0 as i16, leader epoch i32, token i64, sequence i64, metadata offset i64 |
 //! | entry | the same, and then the entry's key, which is not empty | the entry's value |
 
-use bytes::{Buf, BufMut, Bytes};
-use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId, Uuid};
+use bytes::{BufMut, Bytes};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId};
+use ottla_protocol::fields::{FieldError, Reader};
 
 use crate::PartitionId;
-use crate::record::{DecodeError, Encoded};
+use crate::record::{DecodeError, Encoded, decode_value, encode_value};
 
 const VERSION: i16 = 0;
 
@@ -37,11 +38,9 @@ impl Record {
         let (Record::Lease((topic_id, partition), _) | Record::Entry((topic_id, partition), ..)) = self;
         let mut key = [&VERSION.to_be_bytes()[..], &topic_id.0.0, &partition.0.to_be_bytes()].concat();
         let value = match self {
-            Record::Lease(_, lease) => lease.map(|lease| {
-                let mut value = VERSION.to_be_bytes().to_vec();
-                value.put_i32(lease.leader_epoch.0);
-                [lease.token, lease.sequence, lease.metadata_offset.0].into_iter().for_each(|it| value.put_i64(it));
-                value
+            Record::Lease(_, lease) => encode_value(lease, |out, lease| {
+                out.put_i32(lease.leader_epoch.0);
+                [lease.token, lease.sequence, lease.metadata_offset.0].into_iter().for_each(|it| out.put_i64(it));
             }),
             Record::Entry(_, own_key, value) => {
                 key.put_slice(own_key);
@@ -52,44 +51,32 @@ impl Record {
     }
 
     pub(super) fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Record, DecodeError> {
-        let (version, key) = split_version(key.ok_or(DecodeError::NoKey)?)?;
-        if version != VERSION {
-            return Err(DecodeError::UnknownKeyVersion { version });
-        }
-        let (partition, own_key) = decode_key(key).ok_or(DecodeError::Truncated)?;
+        let (partition, own_key) = decode_key(key.ok_or(DecodeError::NoKey)?)?;
         if !own_key.is_empty() {
             return Ok(Record::Entry(partition, Bytes::copy_from_slice(own_key), value.map(Bytes::copy_from_slice)));
         }
-        match value.map(split_version).transpose()? {
-            None => Ok(Record::Lease(partition, None)),
-            Some((VERSION, value)) => {
-                Ok(Record::Lease(partition, Some(decode_lease(value).ok_or(DecodeError::Truncated)?)))
-            }
-            Some((version, _)) => Err(DecodeError::UnknownValueVersion { version }),
-        }
+        Ok(Record::Lease(partition, decode_value(value, lease)?))
     }
 }
 
 /// Splits the key of a record into its partition and the key of its entry, which is empty for a lease.
 pub fn split_state_key(key: &[u8]) -> Option<(PartitionId, &[u8])> {
-    decode_key(key.strip_prefix(&VERSION.to_be_bytes())?)
+    decode_key(key).ok()
 }
 
-fn split_version(mut bytes: &[u8]) -> Result<(i16, &[u8]), DecodeError> {
-    Ok((bytes.try_get_i16().map_err(|_| DecodeError::Truncated)?, bytes))
+fn decode_key(key: &[u8]) -> Result<(PartitionId, &[u8]), DecodeError> {
+    let mut key = Reader::new(key);
+    match key.i16()? {
+        VERSION => Ok(((TopicId(key.uuid()?), PartitionIndex(key.i32()?)), key.rest())),
+        version => Err(DecodeError::UnknownKeyVersion { version }),
+    }
 }
 
-fn decode_key(key: &[u8]) -> Option<(PartitionId, &[u8])> {
-    let (topic_id, mut rest) = key.split_first_chunk()?;
-    let partition = PartitionIndex(rest.try_get_i32().ok()?);
-    Some(((TopicId(Uuid(*topic_id)), partition), rest))
-}
-
-fn decode_lease(mut rest: &[u8]) -> Option<Lease> {
-    Some(Lease {
-        leader_epoch: LeaderEpoch(rest.try_get_i32().ok()?),
-        token: rest.try_get_i64().ok()?,
-        sequence: rest.try_get_i64().ok()?,
-        metadata_offset: Offset(rest.try_get_i64().ok()?),
+fn lease(reader: &mut Reader<'_>) -> Result<Lease, FieldError> {
+    Ok(Lease {
+        leader_epoch: LeaderEpoch(reader.i32()?),
+        token: reader.i64()?,
+        sequence: reader.i64()?,
+        metadata_offset: Offset(reader.i64()?),
     })
 }

@@ -1,13 +1,10 @@
-//! Kafka's serialisation, as far as the coordinator's records need it: big-endian integers, and strings, bytes and arrays with their length
-//! in front. In *flexible* versions the length is a varint of the length plus one, and each struct ends with tagged fields.
+//! The parts that the coordinators' records have in common, beyond the single fields of [`ottla_protocol::fields`].
 
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes};
+use bytes::BufMut;
 use ottla_base::InvalidTopicName;
-
-/// The longest string that the records hold: before flexible versions the length is a signed 16-bit number.
-pub(crate) const STRING_LEN_MAX: usize = i16::MAX as usize;
+use ottla_protocol::fields::{FieldError, Reader, put_string};
 
 /// The cause for which a record cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,15 +24,9 @@ pub enum DecodeError {
         /// The version.
         version: i16,
     },
-    /// The key or the value ends within a field.
-    #[error("it ends within a field")]
-    Truncated,
-    /// A length that is negative where the field may not be null, or that exceeds its bound.
-    #[error("a field has an impossible length")]
-    InvalidLength,
-    /// A string that is not UTF-8.
-    #[error("a string is not UTF-8")]
-    InvalidUtf8,
+    /// A field that cannot be read.
+    #[error(transparent)]
+    Field(#[from] FieldError),
     /// An invalid topic name.
     #[error(transparent)]
     InvalidTopicName(#[from] InvalidTopicName),
@@ -56,174 +47,44 @@ pub enum DecodeError {
     Transactional,
 }
 
-/// Reads fields from the front of a slice.
-pub(super) struct Reader<'a> {
-    bytes: &'a [u8],
-    is_flexible: bool,
+/// Returns the version of a value and a reader of its fields. Errors: `UnknownValueVersion` for one that is negative or above `newest`.
+pub(super) fn open_value(value: &[u8], newest: i16, first_flexible: i16) -> Result<(i16, Reader<'_>), DecodeError> {
+    let mut reader = Reader::new(value);
+    let version = reader.i16()?;
+    if !(0..=newest).contains(&version) {
+        return Err(DecodeError::UnknownValueVersion { version });
+    }
+    Ok((version, if version >= first_flexible { Reader::flexible(reader.rest()) } else { reader }))
 }
 
-impl<'a> Reader<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> Reader<'a> {
-        Reader { bytes, is_flexible: false }
-    }
-
-    /// A reader of fields in the encoding of flexible versions.
-    pub(super) fn flexible(bytes: &'a [u8]) -> Reader<'a> {
-        Reader { bytes, is_flexible: true }
-    }
-
-    /// Reads a value's version, which decides the encoding of the fields that follow. Errors: `UnknownValueVersion` for one outside
-    /// `known`.
-    pub(super) fn value_version(&mut self, known: std::ops::RangeInclusive<i16>) -> Result<i16, DecodeError> {
-        let version = self.i16()?;
-        if !known.contains(&version) {
-            return Err(DecodeError::UnknownValueVersion { version });
-        }
-        self.is_flexible = version >= 4;
-        Ok(version)
-    }
-
-    /// As [`Reader::value_version`], for a schema whose flexible versions begin at `first`.
-    pub(super) fn value_version_flexible_from(
-        &mut self,
-        known: std::ops::RangeInclusive<i16>,
-        first: i16,
-    ) -> Result<i16, DecodeError> {
-        let version = self.value_version(known)?;
-        self.is_flexible = version >= first;
-        Ok(version)
-    }
-
-    fn take(&mut self, len: usize) -> Result<&'a [u8], DecodeError> {
-        let (taken, rest) = self.bytes.split_at_checked(len).ok_or(DecodeError::Truncated)?;
-        self.bytes = rest;
-        Ok(taken)
-    }
-
-    pub(super) fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
-        Ok(self.take(N)?.try_into().expect("N bytes were taken"))
-    }
-
-    pub(super) fn i16(&mut self) -> Result<i16, DecodeError> {
-        self.array().map(i16::from_be_bytes)
-    }
-
-    pub(super) fn i32(&mut self) -> Result<i32, DecodeError> {
-        self.array().map(i32::from_be_bytes)
-    }
-
-    pub(super) fn i64(&mut self) -> Result<i64, DecodeError> {
-        self.array().map(i64::from_be_bytes)
-    }
-
-    pub(super) fn uuid(&mut self) -> Result<[u8; 16], DecodeError> {
-        self.array()
-    }
-
-    /// Reads a varint of at most 32 bits: seven bits in each byte, the lowest first.
-    pub(super) fn unsigned_varint(&mut self) -> Result<u32, DecodeError> {
-        let mut value = 0_u32;
-        for shift in (0..32).step_by(7) {
-            let [byte] = self.array()?;
-            let bits = u32::from(byte & 0x7f);
-            if bits << shift >> shift != bits {
-                break;
-            }
-            value |= bits << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(DecodeError::InvalidLength)
-    }
-
-    /// Reads a length of a flexible version, which is stored plus one; zero stands for null.
-    fn compact_len(&mut self) -> Result<Option<usize>, DecodeError> {
-        Ok(self.unsigned_varint()?.checked_sub(1).map(|len| len as usize))
-    }
-
-    fn fixed_len(&mut self, len: i32) -> Result<Option<usize>, DecodeError> {
-        match len {
-            -1 => Ok(None),
-            len => usize::try_from(len).map(Some).map_err(|_| DecodeError::InvalidLength),
-        }
-    }
-
-    pub(super) fn nullable_string(&mut self) -> Result<Option<Arc<str>>, DecodeError> {
-        let len = match self.is_flexible {
-            true => self.compact_len()?,
-            false => {
-                let len = self.i16()?;
-                self.fixed_len(i32::from(len))?
-            }
-        };
-        let Some(len) = len else { return Ok(None) };
-        if len > STRING_LEN_MAX {
-            return Err(DecodeError::InvalidLength);
-        }
-        let text = std::str::from_utf8(self.take(len)?).map_err(|_| DecodeError::InvalidUtf8)?;
-        Ok(Some(text.into()))
-    }
-
-    pub(super) fn string(&mut self) -> Result<Arc<str>, DecodeError> {
-        self.nullable_string()?.ok_or(DecodeError::InvalidLength)
-    }
-
-    /// Reads the length of an array or of bytes.
-    pub(super) fn len(&mut self) -> Result<usize, DecodeError> {
-        self.nullable_len()?.ok_or(DecodeError::InvalidLength)
-    }
-
-    pub(super) fn nullable_len(&mut self) -> Result<Option<usize>, DecodeError> {
-        if self.is_flexible {
-            return self.compact_len();
-        }
-        let len = self.i32()?;
-        self.fixed_len(len)
-    }
-
-    pub(super) fn bytes(&mut self) -> Result<Bytes, DecodeError> {
-        let len = self.len()?;
-        self.take(len).map(Bytes::copy_from_slice)
-    }
-
-    /// Reads the tagged fields at a struct's end, if the version has them, and calls `on_field` with the tag and the bytes of each.
-    pub(super) fn tagged_fields(
-        &mut self,
-        mut on_field: impl FnMut(u32, &'a [u8]) -> Result<(), DecodeError>,
-    ) -> Result<(), DecodeError> {
-        let count = if self.is_flexible { self.unsigned_varint()? } else { 0 };
-        for _ in 0..count {
-            let tag = self.unsigned_varint()?;
-            let len = self.unsigned_varint()?;
-            on_field(tag, self.take(len as usize)?)?;
-        }
-        Ok(())
-    }
+/// Decodes a value whose only version is 0, which is flexible. `None` is a tombstone.
+pub(crate) fn decode_value<'a, T, E: Into<DecodeError>>(
+    value: Option<&'a [u8]>,
+    read: impl FnOnce(&mut Reader<'a>) -> Result<T, E>,
+) -> Result<Option<T>, DecodeError> {
+    let Some(value) = value else { return Ok(None) };
+    let (_, mut reader) = open_value(value, 0, 0)?;
+    read(&mut reader).map(Some).map_err(Into::into)
 }
 
-pub(super) fn put_string(out: &mut Vec<u8>, text: &str) {
-    out.put_i16(i16::try_from(text.len()).expect("strings of records were checked when they came in"));
-    out.put_slice(text.as_bytes());
+/// Encodes a value of version 0.
+pub(crate) fn encode_value<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<Vec<u8>> {
+    let (value, mut out) = (value.as_ref()?, 0_i16.to_be_bytes().to_vec());
+    put(&mut out, value);
+    Some(out)
 }
 
-pub(super) fn put_nullable_string(out: &mut Vec<u8>, text: Option<&str>) {
-    match text {
-        Some(text) => put_string(out, text),
-        None => out.put_i16(-1),
-    }
+/// Encodes a key that consists of an id, and perhaps a name within that.
+pub(super) fn encode_key(schema: i16, id: &str, name: Option<&Arc<str>>) -> Vec<u8> {
+    let mut key = schema.to_be_bytes().to_vec();
+    put_string(&mut key, id);
+    name.inspect(|name| put_string(&mut key, name));
+    key
 }
 
-pub(super) fn put_len(out: &mut Vec<u8>, len: usize) {
-    out.put_i32(i32::try_from(len).expect("a record is below 2 GiB"));
-}
+// The functions below are for flexible versions.
 
-pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    put_len(out, bytes.len());
-    out.put_slice(bytes);
-}
-
-pub(super) fn put_unsigned_varint(out: &mut Vec<u8>, value: usize) {
+fn put_unsigned_varint(out: &mut Vec<u8>, value: usize) {
     let mut rest = value;
     while rest >= 0x80 {
         out.push(rest as u8 | 0x80);
@@ -232,8 +93,59 @@ pub(super) fn put_unsigned_varint(out: &mut Vec<u8>, value: usize) {
     out.push(rest as u8);
 }
 
-/// Writes a string in the encoding of flexible versions.
+pub(super) fn put_compact_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_unsigned_varint(out, bytes.len() + 1);
+    out.put_slice(bytes);
+}
+
 pub(super) fn put_compact_string(out: &mut Vec<u8>, text: &str) {
-    put_unsigned_varint(out, text.len() + 1);
-    out.put_slice(text.as_bytes());
+    put_compact_bytes(out, text.as_bytes());
+}
+
+pub(super) fn put_nullable(out: &mut Vec<u8>, text: Option<&str>) {
+    match text {
+        Some(text) => put_compact_string(out, text),
+        None => out.push(0),
+    }
+}
+
+pub(super) fn put_array<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&mut Vec<u8>, &T)) {
+    put_unsigned_varint(out, items.len() + 1);
+    items.iter().for_each(|item| put(out, item));
+}
+
+pub(super) fn put_names(out: &mut Vec<u8>, names: &[Arc<str>]) {
+    put_array(out, names, |out, name| put_compact_string(out, name));
+}
+
+pub(super) fn put_i32s(out: &mut Vec<u8>, numbers: &[i32]) {
+    put_array(out, numbers, |out, number| out.put_i32(*number));
+}
+
+/// Ends a struct with those of its tagged fields that it has.
+pub(super) fn put_tagged_fields(out: &mut Vec<u8>, fields: &[(u32, Option<Vec<u8>>)]) {
+    let present = fields.iter().filter_map(|(tag, field)| Some((*tag, field.as_ref()?)));
+    put_unsigned_varint(out, present.clone().count());
+    for (tag, field) in present {
+        put_unsigned_varint(out, tag as usize);
+        put_unsigned_varint(out, field.len());
+        out.put_slice(field);
+    }
+}
+
+/// Ends a struct that has no other tag than 0.
+pub(super) fn put_end(out: &mut Vec<u8>, field: Option<Vec<u8>>) {
+    put_tagged_fields(out, &[(0, field)]);
+}
+
+/// Reads the end of a struct, and returns its field with tag 0.
+pub(super) fn end<'a>(reader: &mut Reader<'a>) -> Result<Option<Reader<'a>>, FieldError> {
+    let mut first = None;
+    reader.tagged_fields(|tag, field| {
+        if tag == 0 {
+            first = Some(field);
+        }
+        Ok(())
+    })?;
+    Ok(first)
 }

@@ -1,16 +1,18 @@
 //! [`ConsumerRecord`]: the records of groups whose coordinator assigns the partitions (KIP-848).
-//!
-//! All values have version 0, which is flexible. Each record says everything about its key, so that a group is the same whichever earlier
-//! records compaction has removed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BufMut;
-use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId, Uuid};
+use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId};
+use ottla_protocol::fields::{FieldError, Reader};
 
-use super::Encoded;
-use super::codec::{DecodeError, Reader, put_compact_string, put_string, put_unsigned_varint};
+use super::assigned::{indexes, put_indexes, put_target_epoch, target_epoch};
+use super::codec::{
+    decode_value, encode_key, encode_value, end, put_array, put_compact_bytes, put_compact_string, put_end, put_names,
+    put_nullable,
+};
+use super::{CurrentAssignment, DecodeError, Encoded, GroupEpoch, GroupMember, GroupRecord, Progress};
 use crate::Protocol;
 use crate::partitions::{PartitionId, Partitions, by_topic};
 
@@ -24,39 +26,25 @@ const EXPRESSION: i16 = 16;
 /// The numbers of the schemas.
 pub(super) const SCHEMAS: [i16; 6] = [GROUP_EPOCH, MEMBER, TARGET_EPOCH, TARGET, CURRENT, EXPRESSION];
 
-/// A record of a consumer group, without the group's id. One without a value is a tombstone.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConsumerRecord {
-    /// Kafka's ConsumerGroupMetadata.
-    GroupEpoch(Option<GroupEpoch>),
-    /// Kafka's ConsumerGroupMemberMetadata, of a member id.
-    Member(Arc<str>, Option<Arc<ConsumerMember>>),
-    /// Kafka's ConsumerGroupTargetAssignmentMetadata.
-    TargetEpoch(Option<TargetEpoch>),
-    /// Kafka's ConsumerGroupTargetAssignmentMember: the partitions that a member is to have.
-    Target(Arc<str>, Option<Partitions>),
-    /// Kafka's ConsumerGroupCurrentMemberAssignment, of a member id.
-    Current(Arc<str>, Option<CurrentAssignment>),
+/// A record of a consumer group.
+pub type ConsumerRecord = GroupRecord<ConsumerMember>;
+
+impl GroupMember for ConsumerMember {
+    type Target = Partitions;
+    type Held = Held;
     /// Kafka's ConsumerGroupRegularExpression, of an expression.
-    Expression(Arc<str>, Option<ResolvedExpression>),
-}
+    type Topics = (Arc<str>, Option<ResolvedExpression>);
 
-/// The version of everything that a group's assignment depends on.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct GroupEpoch {
-    /// The group epoch.
-    pub epoch: i32,
-    /// A hash of the subscribed topics' ids, sizes and racks.
-    pub topics_hash: i64,
-}
+    const FIRST_GROUP_EPOCH: i32 = 0;
+    const FIRST_TARGET_EPOCH: i32 = 0;
 
-/// The version of a group's target assignment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TargetEpoch {
-    /// The group epoch for which the assignment was computed.
-    pub epoch: i32,
-    /// The time at which it was computed, or at which the group lost its last member.
-    pub timestamp: Timestamp,
+    fn rebalance_timeout_ms(&self) -> i32 {
+        self.rebalance_timeout_ms
+    }
+
+    fn classic(&self) -> Option<&ClassicMember> {
+        self.classic.as_ref()
+    }
 }
 
 /// What a member has said of itself.
@@ -94,33 +82,6 @@ pub struct ClassicMember {
 /// The partitions that a member holds, each with the member epoch from which it has held it (KIP-1251).
 pub type Held = BTreeMap<PartitionId, i32>;
 
-/// Where a member stands on the way to its target assignment.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CurrentAssignment {
-    /// The member epoch: that of the last target assignment for which the member has given up all that it had to.
-    pub epoch: i32,
-    /// The earliest epoch that the member may still have, if responses were lost.
-    pub previous_epoch: i32,
-    /// What the member waits for.
-    pub progress: Progress,
-    /// The partitions that the member may read.
-    pub assigned: Held,
-    /// The partitions that it is told to give up, and may still read.
-    pub revoking: Held,
-}
-
-/// The state of a [`CurrentAssignment`], with Kafka's numbers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Progress {
-    /// The member has all partitions of its epoch.
-    #[default]
-    Stable = 0,
-    /// The member has to give up partitions before it gets the next epoch.
-    Unrevoked = 1,
-    /// The member waits for partitions that others still have.
-    Unreleased = 2,
-}
-
 /// The topics that a regular expression matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResolvedExpression {
@@ -135,17 +96,14 @@ pub struct ResolvedExpression {
 impl ConsumerRecord {
     pub(super) fn encode(&self, group_id: &str) -> Encoded {
         let (schema, name, value) = match self {
-            ConsumerRecord::GroupEpoch(value) => (GROUP_EPOCH, None, encode(value, put_group_epoch)),
-            ConsumerRecord::Member(id, value) => (MEMBER, Some(id), encode(value, |out, it| put_member(out, it))),
-            ConsumerRecord::TargetEpoch(value) => (TARGET_EPOCH, None, encode(value, put_target_epoch)),
-            ConsumerRecord::Target(id, value) => (TARGET, Some(id), encode(value, put_target)),
-            ConsumerRecord::Current(id, value) => (CURRENT, Some(id), encode(value, put_current)),
-            ConsumerRecord::Expression(text, value) => (EXPRESSION, Some(text), encode(value, put_resolved)),
+            ConsumerRecord::GroupEpoch(value) => (GROUP_EPOCH, None, encode_value(value, put_group_epoch)),
+            ConsumerRecord::Member(id, value) => (MEMBER, Some(id), encode_value(value, |out, it| put_member(out, it))),
+            ConsumerRecord::TargetEpoch(value) => (TARGET_EPOCH, None, encode_value(value, put_target_epoch)),
+            ConsumerRecord::Target(id, value) => (TARGET, Some(id), encode_value(value, put_target)),
+            ConsumerRecord::Current(id, value) => (CURRENT, Some(id), encode_value(value, put_current)),
+            ConsumerRecord::Topics((text, value)) => (EXPRESSION, Some(text), encode_value(value, put_resolved)),
         };
-        let mut key = schema.to_be_bytes().to_vec();
-        put_string(&mut key, group_id);
-        name.inspect(|name| put_string(&mut key, name));
-        Encoded { key, value }
+        Encoded { key: encode_key(schema, group_id, name), value }
     }
 
     /// Decodes a record of `schema`. `key` is behind the group's id.
@@ -155,31 +113,14 @@ impl ConsumerRecord {
         value: Option<&[u8]>,
     ) -> Result<ConsumerRecord, DecodeError> {
         Ok(match schema {
-            GROUP_EPOCH => ConsumerRecord::GroupEpoch(decode(value, group_epoch)?),
-            MEMBER => ConsumerRecord::Member(key.string()?, decode(value, member)?.map(Arc::new)),
-            TARGET_EPOCH => ConsumerRecord::TargetEpoch(decode(value, target_epoch)?),
-            TARGET => ConsumerRecord::Target(key.string()?, decode(value, target)?),
-            CURRENT => ConsumerRecord::Current(key.string()?, decode(value, current)?),
-            EXPRESSION => ConsumerRecord::Expression(key.string()?, decode(value, resolved)?),
+            GROUP_EPOCH => ConsumerRecord::GroupEpoch(decode_value(value, group_epoch)?),
+            MEMBER => ConsumerRecord::Member(key.string()?, decode_value(value, member)?.map(Arc::new)),
+            TARGET_EPOCH => ConsumerRecord::TargetEpoch(decode_value(value, target_epoch)?),
+            TARGET => ConsumerRecord::Target(key.string()?, decode_value(value, target)?),
+            CURRENT => ConsumerRecord::Current(key.string()?, decode_value(value, current)?),
+            EXPRESSION => ConsumerRecord::Topics((key.string()?, decode_value(value, resolved)?)),
             version => return Err(DecodeError::UnknownKeyVersion { version }),
         })
-    }
-}
-
-pub(super) fn encode<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<Vec<u8>> {
-    let (value, mut out) = (value.as_ref()?, 0_i16.to_be_bytes().to_vec());
-    put(&mut out, value);
-    Some(out)
-}
-
-pub(super) fn decode<T>(
-    value: Option<&[u8]>,
-    read: fn(&mut Reader<'_>) -> Result<T, DecodeError>,
-) -> Result<Option<T>, DecodeError> {
-    let Some(mut reader) = value.map(Reader::flexible) else { return Ok(None) };
-    match reader.i16()? {
-        0 => read(&mut reader).map(Some),
-        version => Err(DecodeError::UnknownValueVersion { version }),
     }
 }
 
@@ -188,17 +129,8 @@ fn put_group_epoch(out: &mut Vec<u8>, value: &GroupEpoch) {
     put_end(out, (value.topics_hash != 0).then(|| value.topics_hash.to_be_bytes().to_vec()));
 }
 
-fn group_epoch(reader: &mut Reader<'_>) -> Result<GroupEpoch, DecodeError> {
-    Ok(GroupEpoch { epoch: reader.i32()?, topics_hash: end(reader)?.map_or(Ok(0), |mut it| it.i64())? })
-}
-
-pub(super) fn put_target_epoch(out: &mut Vec<u8>, value: &TargetEpoch) {
-    out.put_i32(value.epoch);
-    put_end(out, Some(value.timestamp.0.to_be_bytes().to_vec()));
-}
-
-pub(super) fn target_epoch(reader: &mut Reader<'_>) -> Result<TargetEpoch, DecodeError> {
-    Ok(TargetEpoch { epoch: reader.i32()?, timestamp: Timestamp(end(reader)?.map_or(Ok(0), |mut it| it.i64())?) })
+fn group_epoch(reader: &mut Reader<'_>) -> Result<GroupEpoch, FieldError> {
+    Ok(GroupEpoch::new(reader.i32()?, end(reader)?.map_or(Ok(0), |mut it| it.i64())?))
 }
 
 fn put_member(out: &mut Vec<u8>, member: &ConsumerMember) {
@@ -206,20 +138,20 @@ fn put_member(out: &mut Vec<u8>, member: &ConsumerMember) {
     put_nullable(out, member.rack_id.as_deref());
     put_compact_string(out, &member.client_id);
     put_compact_string(out, &member.client_host);
-    put_array(out, &member.topics, |out, topic| put_compact_string(out, topic));
+    put_names(out, &member.topics);
     put_compact_string(out, member.expression.as_deref().unwrap_or_default());
     out.put_i32(member.rebalance_timeout_ms);
     put_nullable(out, member.assignor.as_deref());
     put_end(out, member.classic.as_ref().map(encode_classic));
 }
 
-fn member(reader: &mut Reader<'_>) -> Result<ConsumerMember, DecodeError> {
+fn member(reader: &mut Reader<'_>) -> Result<ConsumerMember, FieldError> {
     Ok(ConsumerMember {
         instance_id: reader.nullable_string()?,
         rack_id: reader.nullable_string()?,
         client_id: reader.string()?,
         client_host: reader.string()?,
-        topics: array(reader, |reader| reader.string())?.into(),
+        topics: reader.array(Reader::string)?.into(),
         expression: reader.nullable_string()?.filter(|expression| !expression.is_empty()),
         rebalance_timeout_ms: reader.i32()?,
         assignor: reader.nullable_string()?,
@@ -233,25 +165,24 @@ fn encode_classic(classic: &ClassicMember) -> Vec<u8> {
     out.put_i32(classic.session_timeout_ms);
     put_array(&mut out, &classic.protocols, |out, protocol| {
         put_compact_string(out, &protocol.name);
-        put_unsigned_varint(out, protocol.metadata.len() + 1);
-        out.put_slice(&protocol.metadata);
+        put_compact_bytes(out, &protocol.metadata);
         put_end(out, None);
     });
     put_end(&mut out, None);
     out
 }
 
-fn classic(reader: &mut Reader<'_>) -> Result<Option<ClassicMember>, DecodeError> {
+fn classic(reader: &mut Reader<'_>) -> Result<Option<ClassicMember>, FieldError> {
     if reader.unsigned_varint()? == 0 {
         return Ok(None);
     }
     let session_timeout_ms = reader.i32()?;
-    let protocols = array(reader, |reader| {
+    let protocols = reader.array(|reader| {
         let protocol = Protocol { name: reader.string()?, metadata: reader.bytes()? };
         end(reader).map(|_| protocol)
     })?;
     if protocols.is_empty() {
-        return Err(DecodeError::InvalidLength);
+        return Err(FieldError::InvalidLength);
     }
     Ok(Some(ClassicMember { session_timeout_ms, protocols: protocols.into() }))
 }
@@ -259,18 +190,17 @@ fn classic(reader: &mut Reader<'_>) -> Result<Option<ClassicMember>, DecodeError
 pub(super) fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
     put_array(out, &by_topic(partitions), |out, (topic_id, indexes)| {
         out.put_slice(&topic_id.0.0);
-        put_array(out, indexes, |out, index| out.put_i32(*index));
-        put_end(out, None);
+        put_indexes(out, indexes, None);
     });
     put_end(out, None);
 }
 
-pub(super) fn target(reader: &mut Reader<'_>) -> Result<Partitions, DecodeError> {
+pub(super) fn target(reader: &mut Reader<'_>) -> Result<Partitions, FieldError> {
     let partitions = held(reader, 0)?.into_keys().collect();
     end(reader).map(|_| partitions)
 }
 
-fn put_current(out: &mut Vec<u8>, current: &CurrentAssignment) {
+fn put_current(out: &mut Vec<u8>, current: &CurrentAssignment<Held>) {
     out.put_i32(current.epoch);
     out.put_i32(current.previous_epoch);
     out.put_u8(current.progress as u8);
@@ -279,7 +209,7 @@ fn put_current(out: &mut Vec<u8>, current: &CurrentAssignment) {
     put_end(out, None);
 }
 
-fn current(reader: &mut Reader<'_>) -> Result<CurrentAssignment, DecodeError> {
+fn current(reader: &mut Reader<'_>) -> Result<CurrentAssignment<Held>, FieldError> {
     let (epoch, previous_epoch) = (reader.i32()?, reader.i32()?);
     // A state of a later version counts as the one in which the member is looked at anew, and gets nothing that it has not given up.
     let progress = match reader.unsigned_varint()? {
@@ -294,83 +224,40 @@ fn current(reader: &mut Reader<'_>) -> Result<CurrentAssignment, DecodeError> {
 fn put_held(out: &mut Vec<u8>, held: &Held) {
     put_array(out, &by_topic(held.keys()), |out, (topic_id, indexes)| {
         out.put_slice(&topic_id.0.0);
-        put_array(out, indexes, |out, index| out.put_i32(*index));
-        let mut epochs = Vec::new();
-        put_array(&mut epochs, indexes, |out, index| out.put_i32(held[&(*topic_id, PartitionIndex(*index))]));
-        put_end(out, Some(epochs));
+        let epochs = indexes.iter().map(|index| held[&(*topic_id, PartitionIndex(*index))]);
+        put_indexes(out, indexes, Some(epochs.collect()));
     });
 }
 
 /// Reads partitions by topic. Those without an epoch of their own get `member_epoch`.
-fn held(reader: &mut Reader<'_>, member_epoch: i32) -> Result<Held, DecodeError> {
+fn held(reader: &mut Reader<'_>, member_epoch: i32) -> Result<Held, FieldError> {
     let mut held = Held::new();
-    for _ in 0..reader.len()? {
-        let topic_id = TopicId(Uuid(reader.uuid()?));
-        let indexes = array(reader, |reader| reader.i32())?;
-        let epochs = end(reader)?.map_or(Ok(Vec::new()), |mut field| array(&mut field, |field| field.i32()))?;
-        let partitions = indexes.into_iter().map(|index| (topic_id, PartitionIndex(index)));
-        held.extend(partitions.zip(epochs.into_iter().chain(std::iter::repeat(member_epoch))));
+    for _ in 0..reader.length()? {
+        let topic_id = TopicId(reader.uuid()?);
+        let indexes = indexes(reader, member_epoch)?;
+        held.extend(indexes.into_iter().map(|(index, epoch)| ((topic_id, PartitionIndex(index)), epoch)));
     }
     Ok(held)
 }
 
 fn put_resolved(out: &mut Vec<u8>, resolved: &ResolvedExpression) {
-    put_array(out, &resolved.topics, |out, topic| put_compact_string(out, topic));
+    put_names(out, &resolved.topics);
     out.put_i64(resolved.metadata_offset.0);
     out.put_i64(resolved.timestamp.0);
     put_end(out, None);
 }
 
-fn resolved(reader: &mut Reader<'_>) -> Result<ResolvedExpression, DecodeError> {
-    let topics = array(reader, |reader| reader.string())?;
+fn resolved(reader: &mut Reader<'_>) -> Result<ResolvedExpression, FieldError> {
+    let topics = reader.array(Reader::string)?;
     let (metadata_offset, timestamp) = (Offset(reader.i64()?), Timestamp(reader.i64()?));
     end(reader).map(|_| ResolvedExpression { topics, metadata_offset, timestamp })
-}
-
-pub(super) fn put_nullable(out: &mut Vec<u8>, text: Option<&str>) {
-    match text {
-        Some(text) => put_compact_string(out, text),
-        None => out.push(0),
-    }
-}
-
-pub(super) fn put_array<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&mut Vec<u8>, &T)) {
-    put_unsigned_varint(out, items.len() + 1);
-    items.iter().for_each(|item| put(out, item));
-}
-
-pub(super) fn array<T>(
-    reader: &mut Reader<'_>,
-    read: fn(&mut Reader<'_>) -> Result<T, DecodeError>,
-) -> Result<Vec<T>, DecodeError> {
-    (0..reader.len()?).map(|_| read(reader)).collect()
-}
-
-/// Ends a struct with its tagged fields. No struct of these schemas has another tag than 0.
-pub(super) fn put_end(out: &mut Vec<u8>, field: Option<Vec<u8>>) {
-    out.push(u8::from(field.is_some()));
-    if let Some(field) = field {
-        out.push(0);
-        put_unsigned_varint(out, field.len());
-        out.put_slice(&field);
-    }
-}
-
-/// Reads the end of a struct, and returns its field with tag 0.
-pub(super) fn end<'a>(reader: &mut Reader<'a>) -> Result<Option<Reader<'a>>, DecodeError> {
-    let mut field = None;
-    reader.tagged_fields(|tag, bytes| {
-        if tag == 0 {
-            field = Some(Reader::flexible(bytes));
-        }
-        Ok(())
-    })?;
-    Ok(field)
 }
 
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use crate::TargetEpoch;
+    use ottla_base::Uuid;
     use proptest::collection::{btree_map, vec};
     use proptest::option;
     use proptest::prelude::*;
@@ -398,7 +285,7 @@ pub(super) mod tests {
         })
     }
 
-    fn currents() -> impl Strategy<Value = CurrentAssignment> {
+    fn currents() -> impl Strategy<Value = CurrentAssignment<Held>> {
         let progress = prop::sample::select(vec![Progress::Stable, Progress::Unrevoked, Progress::Unreleased]);
         (any::<(i32, i32)>(), progress, held(), held()).prop_map(
             |((epoch, previous_epoch), progress, assigned, revoking)| CurrentAssignment {
@@ -412,7 +299,7 @@ pub(super) mod tests {
     }
 
     pub(in crate::record) fn records() -> impl Strategy<Value = ConsumerRecord> {
-        let group_epoch = any::<(i32, i64)>().prop_map(|(epoch, topics_hash)| GroupEpoch { epoch, topics_hash });
+        let group_epoch = any::<(i32, i64)>().prop_map(|(epoch, topics_hash)| GroupEpoch::new(epoch, topics_hash));
         let target_epoch = any::<(i32, i64)>().prop_map(|(epoch, ms)| TargetEpoch { epoch, timestamp: Timestamp(ms) });
         let target = held().prop_map(|held| held.into_keys().collect());
         let resolved = (vec(text(), 0..4), any::<(i64, i64)>()).prop_map(|(topics, (offset, ms))| ResolvedExpression {
@@ -426,7 +313,7 @@ pub(super) mod tests {
             (text(), option::of(members())).prop_map(|(id, value)| ConsumerRecord::Member(id, value)),
             (text(), option::of(target)).prop_map(|(id, value)| ConsumerRecord::Target(id, value)),
             (text(), option::of(currents())).prop_map(|(id, value)| ConsumerRecord::Current(id, value)),
-            (text(), option::of(resolved)).prop_map(|(text, value)| ConsumerRecord::Expression(text, value)),
+            (text(), option::of(resolved)).prop_map(|(text, value)| ConsumerRecord::Topics((text, value))),
         ]
     }
 }

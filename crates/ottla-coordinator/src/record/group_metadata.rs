@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
 use ottla_base::Timestamp;
+use ottla_protocol::fields::{FieldError, Reader, put_len, put_string};
 
-use super::codec::{DecodeError, Reader, put_bytes, put_len, put_nullable_string, put_string};
+use super::codec::{DecodeError, end, open_value};
 
 const VALUE_VERSION: i16 = 3;
 
@@ -50,13 +51,6 @@ pub struct MemberMetadata {
     pub assignment: Bytes,
 }
 
-pub(super) fn encode_key(schema: i16, group_id: &str) -> Vec<u8> {
-    let mut out = Vec::with_capacity(4 + group_id.len());
-    out.put_i16(schema);
-    put_string(&mut out, group_id);
-    out
-}
-
 pub(super) fn encode(value: &GroupMetadata) -> Vec<u8> {
     let mut out = Vec::with_capacity(256 * (1 + value.members.len()));
     out.put_i16(VALUE_VERSION);
@@ -79,19 +73,27 @@ pub(super) fn encode(value: &GroupMetadata) -> Vec<u8> {
     out
 }
 
+fn put_nullable_string(out: &mut Vec<u8>, text: Option<&str>) {
+    match text {
+        Some(text) => put_string(out, text),
+        None => out.put_i16(-1),
+    }
+}
+
+fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_len(out, bytes.len());
+    out.put_slice(bytes);
+}
+
 pub(super) fn decode(bytes: &[u8]) -> Result<GroupMetadata, DecodeError> {
-    let reader = &mut Reader::new(bytes);
-    let version = reader.value_version(0..=4)?;
+    let (version, mut reader) = open_value(bytes, 4, 4)?;
     let protocol_type = reader.string()?;
     let generation_id = reader.i32()?;
     let protocol_name = reader.nullable_string()?;
     let leader = reader.nullable_string()?;
     let state_timestamp = if version >= 2 { Timestamp(reader.i64()?) } else { Timestamp::NONE };
-    let mut members = Vec::new();
-    for _ in 0..reader.len()? {
-        members.push(decode_member(reader, version)?);
-    }
-    reader.tagged_fields(|_, _| Ok(()))?;
+    let members = reader.array(|reader| decode_member(reader, version))?;
+    end(&mut reader)?;
     let value = GroupMetadata {
         protocol_type,
         generation_id,
@@ -104,7 +106,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<GroupMetadata, DecodeError> {
     Ok(value)
 }
 
-fn decode_member(reader: &mut Reader<'_>, version: i16) -> Result<MemberMetadata, DecodeError> {
+fn decode_member(reader: &mut Reader<'_>, version: i16) -> Result<MemberMetadata, FieldError> {
     let member_id = reader.string()?;
     let group_instance_id = if version >= 3 { reader.nullable_string()? } else { None };
     let client_id = reader.string()?;
@@ -122,8 +124,7 @@ fn decode_member(reader: &mut Reader<'_>, version: i16) -> Result<MemberMetadata
         subscription: reader.bytes()?,
         assignment: reader.bytes()?,
     };
-    reader.tagged_fields(|_, _| Ok(()))?;
-    Ok(member)
+    end(reader).map(|_| member)
 }
 
 fn check_members(value: &GroupMetadata) -> Result<(), DecodeError> {
@@ -244,6 +245,6 @@ pub(super) mod tests {
         let mut bytes = encode(&value(Vec::new()));
         let at = bytes.len() - 4;
         bytes[at..].copy_from_slice(&i32::MAX.to_be_bytes());
-        assert_eq!(decode(&bytes), Err(DecodeError::Truncated));
+        assert_eq!(decode(&bytes), Err(FieldError::Truncated.into()));
     }
 }

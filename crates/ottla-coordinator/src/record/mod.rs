@@ -13,33 +13,32 @@
 //! The written versions are those of Kafka 4.3 (`GroupCoordinatorRecordHelpers`), so that its tools can read them. A record without a value
 //! is a tombstone. A record that cannot be decoded is refused with a [`DecodeError`].
 
+mod assigned;
 mod codec;
-pub(crate) mod consumer;
+mod consumer;
 mod group_metadata;
 mod offset_commit;
-pub(crate) mod share;
-pub(crate) mod streams;
-pub(crate) mod topology;
+mod share;
+mod streams;
+mod topology;
 mod transaction_log;
 
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicName, TopicPartition};
+use ottla_protocol::fields::Reader;
+pub(crate) use ottla_protocol::fields::STRING_LEN_MAX;
 
+pub use assigned::{CurrentAssignment, GroupEpoch, GroupMember, GroupRecord, Progress, TargetEpoch};
 pub use codec::DecodeError;
-use codec::Reader;
-pub(crate) use codec::STRING_LEN_MAX;
-pub(crate) use consumer::{
-    ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Held, Progress, ResolvedExpression,
-    TargetEpoch,
-};
+pub(crate) use codec::{decode_value, encode_value};
+pub use consumer::{ClassicMember, ConsumerMember, ConsumerRecord, Held, ResolvedExpression};
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
-pub(crate) use share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
-pub(crate) use streams::{
-    CurrentTasks, Endpoint, HeldTasks, StreamsEpoch, StreamsMember, StreamsRecord, without_epochs,
-};
-pub(crate) use topology::{CopartitionGroup, InternalTopic, Subtopology, Topology};
+pub use share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
+pub(crate) use streams::without_epochs;
+pub use streams::{CurrentTasks, Endpoint, HeldTasks, StreamsMember, StreamsRecord};
+pub use topology::{CopartitionGroup, InternalTopic, Subtopology, Topology};
 pub use transaction_log::TransactionRecord;
 
 const LEGACY_OFFSET_COMMIT: i16 = 0;
@@ -139,7 +138,7 @@ impl Record {
                 value: value.as_ref().map(offset_commit::encode),
             },
             Record::GroupMetadata { group_id, value } => Encoded {
-                key: group_metadata::encode_key(GROUP_METADATA, group_id),
+                key: codec::encode_key(GROUP_METADATA, group_id, None),
                 value: value.as_ref().map(group_metadata::encode),
             },
             Record::Consumer { group_id, record } => record.encode(group_id),
@@ -224,6 +223,32 @@ mod tests {
             let key = [&version.to_be_bytes()[..], b"anything"].concat();
             assert_eq!(Record::decode(Some(&key), None), Err(DecodeError::UnknownKeyVersion { version }));
         }
+    }
+
+    #[test]
+    fn assignments_follow_kafkas_schemas() {
+        fn current<H: Default>(assigned: H) -> Option<CurrentAssignment<H>> {
+            let progress = Progress::Unrevoked;
+            Some(CurrentAssignment { epoch: 2, previous_epoch: 1, progress, assigned, revoking: H::default() })
+        }
+        let epochs = &b"\0\0\0\0\0\x02\0\0\0\x01"[..];
+        let index_and_epoch = b"\x02\0\0\0\x03\x01\0\x05\x02\0\0\0\x02";
+
+        let partition = (ottla_base::TopicId(ottla_base::Uuid([7; 16])), PartitionIndex(3));
+        let Encoded { key, value } = ConsumerRecord::Current("m".into(), current([(partition, 2)].into())).encode("g");
+        assert_eq!(key, b"\0\x08\0\x01g\0\x01m");
+        assert_eq!(value, Some([epochs, b"\x01\x02", &[7; 16], index_and_epoch, b"\x01\0"].concat()));
+
+        let held = HeldTasks::from([(crate::Task { subtopology: "a".into(), partition: 3 }, (crate::Role::Active, 2))]);
+        let value = StreamsRecord::Current("m".into(), current(held)).encode("g").value;
+        assert_eq!(value, Some([epochs, b"\x02\x02\x02a", index_and_epoch, &[1; 5], b"\0"].concat()));
+    }
+
+    #[test]
+    fn the_epoch_of_a_streams_group_follows_kafkas_schema() {
+        let value = StreamsRecord::GroupEpoch(Some(GroupEpoch::new(2, 0))).encode("g").value;
+        let tagged = b"\x02\0\x04\xff\xff\xff\xff\x01\x19\x02\x15num.standby.replicas\x020\0";
+        assert_eq!(value, Some([&b"\0\0\0\0\0\x02"[..], &[0; 8], tagged].concat()));
     }
 
     #[test]

@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use bytes::BufMut;
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId, TopicName, TopicPartition, Uuid};
+use ottla_protocol::fields::{Reader, put_string};
 
-use super::codec::{DecodeError, Reader, put_compact_string, put_string, put_unsigned_varint};
+use super::codec::{DecodeError, open_value, put_compact_string, put_tagged_fields};
 
 const VALUE_VERSION: i16 = 4;
 const VALUE_VERSION_WITH_EXPIRY: i16 = 1;
@@ -81,41 +82,27 @@ pub(super) fn encode(value: &CommittedOffset) -> Vec<u8> {
             out.put_i32(value.leader_epoch.unwrap_or(LeaderEpoch::NONE).0);
             put_compact_string(&mut out, &value.metadata);
             out.put_i64(value.commit_timestamp.0);
-            put_tagged_fields(&mut out, value);
+            let topic_id = value.topic_id.map(|TopicId(Uuid(id))| id.to_vec());
+            let commit_epoch = value.topic_id.and(value.commit_epoch).map(|epoch| epoch.0.to_be_bytes().to_vec());
+            put_tagged_fields(&mut out, &[(TOPIC_ID_TAG, topic_id), (COMMIT_EPOCH_TAG, commit_epoch)]);
         }
     }
     out
 }
 
-fn put_tagged_fields(out: &mut Vec<u8>, value: &CommittedOffset) {
-    let Some(TopicId(Uuid(id))) = value.topic_id else { return put_unsigned_varint(out, 0) };
-    put_unsigned_varint(out, 1 + usize::from(value.commit_epoch.is_some()));
-    put_tagged_field(out, TOPIC_ID_TAG, &id);
-    if let Some(epoch) = value.commit_epoch {
-        put_tagged_field(out, COMMIT_EPOCH_TAG, &epoch.0.to_be_bytes());
-    }
-}
-
-fn put_tagged_field(out: &mut Vec<u8>, tag: u32, field: &[u8]) {
-    put_unsigned_varint(out, tag as usize);
-    put_unsigned_varint(out, field.len());
-    out.put_slice(field);
-}
-
 pub(super) fn decode(bytes: &[u8]) -> Result<CommittedOffset, DecodeError> {
-    let reader = &mut Reader::new(bytes);
-    let version = reader.value_version(0..=4)?;
+    let (version, mut reader) = open_value(bytes, 4, 4)?;
     let offset = Offset(reader.i64()?);
     let leader_epoch = if version >= 3 { LeaderEpoch(reader.i32()?) } else { LeaderEpoch::NONE };
     let metadata = reader.string()?;
     let commit_timestamp = Timestamp(reader.i64()?);
     let expire_timestamp = if version == 1 { Timestamp(reader.i64()?) } else { Timestamp::NONE };
-    let mut topic_id = if version == 1 { reader.uuid().map_or(Uuid::ZERO, Uuid) } else { Uuid::ZERO };
+    let mut topic_id = if version == 1 { reader.uuid().unwrap_or(Uuid::ZERO) } else { Uuid::ZERO };
     let mut commit_epoch = if version == 1 { reader.i32().ok() } else { None };
-    reader.tagged_fields(|tag, field| {
+    reader.tagged_fields(|tag, mut field| {
         match tag {
-            TOPIC_ID_TAG => topic_id = Uuid(Reader::new(field).uuid()?),
-            COMMIT_EPOCH_TAG => commit_epoch = Some(Reader::new(field).i32()?),
+            TOPIC_ID_TAG => topic_id = field.uuid()?,
+            COMMIT_EPOCH_TAG => commit_epoch = Some(field.i32()?),
             _ => {}
         }
         Ok(())

@@ -1,19 +1,18 @@
 //! [`ShareRecord`]: the records of share groups (KIP-932).
-//!
-//! All values have version 0, which is flexible. Each record says everything about its key, so that a group is the same whichever earlier
-//! records compaction has removed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BufMut;
-use ottla_base::{CollectMap as _, TopicId, Uuid};
+use ottla_base::{CollectMap as _, TopicId};
+use ottla_protocol::fields::{FieldError, Reader};
 
-use super::codec::{DecodeError, Reader, put_compact_string, put_string};
-use super::consumer::{
-    array, decode, encode, end, put_array, put_end, put_nullable, put_target, put_target_epoch, target, target_epoch,
+use super::assigned::{put_indexes, put_target_epoch, target_epoch};
+use super::codec::{
+    decode_value, encode_key, encode_value, end, put_array, put_compact_string, put_end, put_names, put_nullable,
 };
-use super::{Encoded, GroupEpoch, TargetEpoch};
+use super::consumer::{put_target, target};
+use super::{CurrentAssignment, DecodeError, Encoded, GroupEpoch, GroupMember, GroupRecord};
 use crate::partitions::Partitions;
 
 const MEMBER: i16 = 10;
@@ -26,21 +25,22 @@ const TOPICS: i16 = 15;
 /// The numbers of the schemas.
 pub(super) const SCHEMAS: [i16; 6] = [MEMBER, GROUP_EPOCH, TARGET_EPOCH, TARGET, CURRENT, TOPICS];
 
-/// A record of a share group, without the group's id. One without a value is a tombstone.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ShareRecord {
-    /// Kafka's ShareGroupMemberMetadata, of a member id.
-    Member(Arc<str>, Option<Arc<ShareMember>>),
-    /// Kafka's ShareGroupMetadata.
-    GroupEpoch(Option<GroupEpoch>),
-    /// Kafka's ShareGroupTargetAssignmentMetadata.
-    TargetEpoch(Option<TargetEpoch>),
-    /// Kafka's ShareGroupTargetAssignmentMember: the partitions that a member is to have.
-    Target(Arc<str>, Option<Partitions>),
-    /// Kafka's ShareGroupCurrentMemberAssignment, of a member id.
-    Current(Arc<str>, Option<ShareAssignment>),
+/// A record of a share group.
+pub type ShareRecord = GroupRecord<ShareMember>;
+
+impl GroupMember for ShareMember {
+    type Target = Partitions;
+    type Held = Partitions;
     /// Kafka's ShareGroupStatePartitionMetadata.
-    Topics(Option<QueueTopics>),
+    type Topics = Option<QueueTopics>;
+
+    const FIRST_GROUP_EPOCH: i32 = 0;
+    const FIRST_TARGET_EPOCH: i32 = 1;
+
+    /// It never has to give up a partition.
+    fn rebalance_timeout_ms(&self) -> i32 {
+        0
+    }
 }
 
 /// What a member of a share group has said of itself.
@@ -56,16 +56,8 @@ pub struct ShareMember {
     pub topics: Arc<[Arc<str>]>,
 }
 
-/// The assignment that a member of a share group was last told.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ShareAssignment {
-    /// The member epoch, which is that of the target assignment.
-    pub epoch: i32,
-    /// The epoch that the member still has if responses were lost.
-    pub previous_epoch: i32,
-    /// The partitions.
-    pub partitions: Partitions,
-}
+/// The assignment that a member of a share group was last told. It is always stable, and revokes nothing.
+pub type ShareAssignment = CurrentAssignment<Partitions>;
 
 /// The topics in which a share group may have queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -88,28 +80,25 @@ pub struct KnownTopic {
 impl ShareRecord {
     pub(super) fn encode(&self, group_id: &str) -> Encoded {
         let (schema, member_id, value) = match self {
-            ShareRecord::Member(id, value) => (MEMBER, Some(id), encode(value, |out, it| put_member(out, it))),
-            ShareRecord::GroupEpoch(value) => (GROUP_EPOCH, None, encode(value, put_group_epoch)),
-            ShareRecord::TargetEpoch(value) => (TARGET_EPOCH, None, encode(value, put_target_epoch)),
-            ShareRecord::Target(id, value) => (TARGET, Some(id), encode(value, put_target)),
-            ShareRecord::Current(id, value) => (CURRENT, Some(id), encode(value, put_current)),
-            ShareRecord::Topics(value) => (TOPICS, None, encode(value, put_topics)),
+            ShareRecord::Member(id, value) => (MEMBER, Some(id), encode_value(value, |out, it| put_member(out, it))),
+            ShareRecord::GroupEpoch(value) => (GROUP_EPOCH, None, encode_value(value, put_group_epoch)),
+            ShareRecord::TargetEpoch(value) => (TARGET_EPOCH, None, encode_value(value, put_target_epoch)),
+            ShareRecord::Target(id, value) => (TARGET, Some(id), encode_value(value, put_target)),
+            ShareRecord::Current(id, value) => (CURRENT, Some(id), encode_value(value, put_current)),
+            ShareRecord::Topics(value) => (TOPICS, None, encode_value(value, put_topics)),
         };
-        let mut key = schema.to_be_bytes().to_vec();
-        put_string(&mut key, group_id);
-        member_id.inspect(|member_id| put_string(&mut key, member_id));
-        Encoded { key, value }
+        Encoded { key: encode_key(schema, group_id, member_id), value }
     }
 
     /// Decodes a record of `schema`. `key` is behind the group's id.
     pub(super) fn decode(schema: i16, key: &mut Reader<'_>, value: Option<&[u8]>) -> Result<ShareRecord, DecodeError> {
         Ok(match schema {
-            MEMBER => ShareRecord::Member(key.string()?, decode(value, member)?.map(Arc::new)),
-            GROUP_EPOCH => ShareRecord::GroupEpoch(decode(value, group_epoch)?),
-            TARGET_EPOCH => ShareRecord::TargetEpoch(decode(value, target_epoch)?),
-            TARGET => ShareRecord::Target(key.string()?, decode(value, target)?),
-            CURRENT => ShareRecord::Current(key.string()?, decode(value, current)?),
-            TOPICS => ShareRecord::Topics(decode(value, topics)?),
+            MEMBER => ShareRecord::Member(key.string()?, decode_value(value, member)?.map(Arc::new)),
+            GROUP_EPOCH => ShareRecord::GroupEpoch(decode_value(value, group_epoch)?),
+            TARGET_EPOCH => ShareRecord::TargetEpoch(decode_value(value, target_epoch)?),
+            TARGET => ShareRecord::Target(key.string()?, decode_value(value, target)?),
+            CURRENT => ShareRecord::Current(key.string()?, decode_value(value, current)?),
+            TOPICS => ShareRecord::Topics(decode_value(value, topics)?),
             version => return Err(DecodeError::UnknownKeyVersion { version }),
         })
     }
@@ -119,13 +108,13 @@ fn put_member(out: &mut Vec<u8>, member: &ShareMember) {
     put_nullable(out, member.rack_id.as_deref());
     put_compact_string(out, &member.client_id);
     put_compact_string(out, &member.client_host);
-    put_array(out, &member.topics, |out, topic| put_compact_string(out, topic));
+    put_names(out, &member.topics);
     put_end(out, None);
 }
 
-fn member(reader: &mut Reader<'_>) -> Result<ShareMember, DecodeError> {
+fn member(reader: &mut Reader<'_>) -> Result<ShareMember, FieldError> {
     let (rack_id, client_id, client_host) = (reader.nullable_string()?, reader.string()?, reader.string()?);
-    let topics = array(reader, |reader| reader.string())?.into();
+    let topics = reader.array(Reader::string)?.into();
     end(reader).map(|_| ShareMember { rack_id, client_id, client_host, topics })
 }
 
@@ -135,8 +124,8 @@ fn put_group_epoch(out: &mut Vec<u8>, value: &GroupEpoch) {
     put_end(out, None);
 }
 
-fn group_epoch(reader: &mut Reader<'_>) -> Result<GroupEpoch, DecodeError> {
-    let value = GroupEpoch { epoch: reader.i32()?, topics_hash: reader.i64()? };
+fn group_epoch(reader: &mut Reader<'_>) -> Result<GroupEpoch, FieldError> {
+    let value = GroupEpoch::new(reader.i32()?, reader.i64()?);
     end(reader).map(|_| value)
 }
 
@@ -145,12 +134,12 @@ fn put_current(out: &mut Vec<u8>, current: &ShareAssignment) {
     out.put_i32(current.previous_epoch);
     // The member's state is always Kafka's `STABLE`, and the rest is as in a target.
     out.put_u8(0);
-    put_target(out, &current.partitions);
+    put_target(out, &current.assigned);
 }
 
-fn current(reader: &mut Reader<'_>) -> Result<ShareAssignment, DecodeError> {
-    let (epoch, previous_epoch, [_state]) = (reader.i32()?, reader.i32()?, reader.array::<1>()?);
-    Ok(ShareAssignment { epoch, previous_epoch, partitions: target(reader)? })
+fn current(reader: &mut Reader<'_>) -> Result<ShareAssignment, FieldError> {
+    let (epoch, previous_epoch, [_state]) = (reader.i32()?, reader.i32()?, reader.fixed::<1>()?);
+    Ok(ShareAssignment { epoch, previous_epoch, assigned: target(reader)?, ..Default::default() })
 }
 
 fn put_topics(out: &mut Vec<u8>, topics: &QueueTopics) {
@@ -159,8 +148,7 @@ fn put_topics(out: &mut Vec<u8>, topics: &QueueTopics) {
     put_array(out, &Vec::from_iter(&topics.known), |out, (topic_id, topic)| {
         out.put_slice(&topic_id.0.0);
         put_compact_string(out, &topic.name);
-        put_array(out, &Vec::from_iter(0..topic.partition_count), |out, index| out.put_i32(*index));
-        put_end(out, None);
+        put_indexes(out, &Vec::from_iter(0..topic.partition_count), None);
     });
     put_array(out, &Vec::from_iter(&topics.deleting), |out, (topic_id, name)| {
         out.put_slice(&topic_id.0.0);
@@ -170,31 +158,32 @@ fn put_topics(out: &mut Vec<u8>, topics: &QueueTopics) {
     put_end(out, None);
 }
 
-fn topics(reader: &mut Reader<'_>) -> Result<QueueTopics, DecodeError> {
-    let (initializing, initialized) = (array(reader, known_topic)?, array(reader, known_topic)?);
-    let deleting = array(reader, |reader| {
-        let topic = (TopicId(Uuid(reader.uuid()?)), reader.string()?);
+fn topics(reader: &mut Reader<'_>) -> Result<QueueTopics, FieldError> {
+    let (initializing, initialized) = (reader.array(known_topic)?, reader.array(known_topic)?);
+    let deleting = reader.array(|reader| {
+        let topic = (TopicId(reader.uuid()?), reader.string()?);
         end(reader).map(|_| topic)
     })?;
     let known = initializing.into_iter().chain(initialized).collect_map();
     end(reader).map(|_| QueueTopics { known, deleting: deleting.collect_map() })
 }
 
-fn known_topic(reader: &mut Reader<'_>) -> Result<(TopicId, KnownTopic), DecodeError> {
-    let (topic_id, name) = (TopicId(Uuid(reader.uuid()?)), reader.string()?);
-    let indexes = array(reader, |reader| reader.i32())?;
-    let partition_count = i32::try_from(indexes.len()).map_err(|_| DecodeError::InvalidLength)?;
+fn known_topic(reader: &mut Reader<'_>) -> Result<(TopicId, KnownTopic), FieldError> {
+    let (topic_id, name) = (TopicId(reader.uuid()?), reader.string()?);
+    let indexes = reader.array(Reader::i32)?;
+    let partition_count = i32::try_from(indexes.len()).map_err(|_| FieldError::InvalidLength)?;
     end(reader).map(|_| (topic_id, KnownTopic { name, partition_count }))
 }
 
 #[cfg(test)]
 pub(super) mod tests {
-    use ottla_base::{PartitionIndex, Timestamp};
+    use ottla_base::{PartitionIndex, Timestamp, Uuid};
     use proptest::collection::{btree_map, btree_set, vec};
     use proptest::option;
     use proptest::prelude::*;
 
     use super::*;
+    use crate::TargetEpoch;
 
     pub(in crate::record) fn records() -> impl Strategy<Value = ShareRecord> {
         let text = || ".{0,9}".prop_map(Arc::<str>::from);
@@ -205,10 +194,11 @@ pub(super) mod tests {
                 Arc::new(ShareMember { rack_id, client_id, client_host, topics: it.into() })
             },
         );
-        let group_epoch = any::<(i32, i64)>().prop_map(|(epoch, topics_hash)| GroupEpoch { epoch, topics_hash });
+        let group_epoch = any::<(i32, i64)>().prop_map(|(epoch, topics_hash)| GroupEpoch::new(epoch, topics_hash));
         let target_epoch = any::<(i32, i64)>().prop_map(|(epoch, at)| TargetEpoch { epoch, timestamp: Timestamp(at) });
-        let current = (any::<(i32, i32)>(), partitions())
-            .prop_map(|((epoch, previous_epoch), partitions)| ShareAssignment { epoch, previous_epoch, partitions });
+        let current = (any::<(i32, i32)>(), partitions()).prop_map(|((epoch, previous_epoch), assigned)| {
+            ShareAssignment { epoch, previous_epoch, assigned, ..Default::default() }
+        });
         let known = (text(), 0..5).prop_map(|(name, partition_count)| KnownTopic { name, partition_count });
         let topics = (btree_map(topic_id(), known, 0..3), btree_map(topic_id(), text(), 0..3))
             .prop_map(|(known, deleting)| QueueTopics { known, deleting });

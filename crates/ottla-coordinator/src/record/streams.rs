@@ -1,20 +1,21 @@
 //! [`StreamsRecord`]: the records of streams groups (KIP-1071).
 //!
-//! All values have version 0, which is flexible. As with consumer groups, each record says everything about its key. The lists of warm-up
-//! tasks, which Kafka does not assign yet either, are written empty and skipped when read.
+//! The lists of warm-up tasks, which Kafka does not assign yet either, are written empty and skipped when read.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BufMut;
 use ottla_base::CollectMap as _;
+use ottla_protocol::fields::{FieldError, Reader};
 
-use super::Encoded;
-use super::codec::{DecodeError, Reader, put_compact_string, put_string, put_unsigned_varint};
-use super::consumer::{
-    Progress, TargetEpoch, array, decode, encode, end, put_array, put_end, put_nullable, put_target_epoch, target_epoch,
+use super::assigned::{indexes, put_indexes, put_target_epoch, target_epoch};
+use super::codec::{
+    decode_value, encode_key, encode_value, end, put_array, put_compact_string, put_end, put_nullable,
+    put_tagged_fields,
 };
 use super::topology::{Topology, pairs, put_pairs, put_topology, topology};
+use super::{CurrentAssignment, DecodeError, Encoded, GroupEpoch, GroupMember, GroupRecord, Progress};
 use crate::tasks::{Role, Task, Tasks, by_subtopology};
 
 const GROUP_EPOCH: i16 = 17;
@@ -30,34 +31,22 @@ pub(super) const SCHEMAS: [i16; 6] = [GROUP_EPOCH, MEMBER, TARGET_EPOCH, TARGET,
 /// Kafka's name of the one setting on which an assignment depends.
 const STANDBY_REPLICAS: &str = "num.standby.replicas";
 
-/// A record of a streams group, without the group's id. One without a value is a tombstone.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StreamsRecord {
-    /// Kafka's StreamsGroupMetadata.
-    GroupEpoch(Option<StreamsEpoch>),
-    /// Kafka's StreamsGroupMemberMetadata, of a member id.
-    Member(Arc<str>, Option<Arc<StreamsMember>>),
-    /// Kafka's StreamsGroupTargetAssignmentMetadata.
-    TargetEpoch(Option<TargetEpoch>),
-    /// Kafka's StreamsGroupTargetAssignmentMember: the tasks that a member is to have.
-    Target(Arc<str>, Option<Tasks>),
-    /// Kafka's StreamsGroupCurrentMemberAssignment, of a member id.
-    Current(Arc<str>, Option<CurrentTasks>),
-    /// Kafka's StreamsGroupTopology.
-    Topology(Option<Arc<Topology>>),
-}
+/// A record of a streams group.
+pub type StreamsRecord = GroupRecord<StreamsMember>;
 
-/// The version of everything that a streams group's assignment depends on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StreamsEpoch {
-    /// The group epoch.
-    pub epoch: i32,
-    /// A hash of the ids and sizes of the topology's topics.
-    pub topics_hash: i64,
-    /// The topology's epoch if all its topics exist with the right sizes, and else -1.
-    pub validated_topology_epoch: i32,
-    /// The number of standbys of each task with state.
-    pub standby_replicas: usize,
+impl GroupMember for StreamsMember {
+    type Target = Tasks;
+    type Held = HeldTasks;
+    /// Kafka's StreamsGroupTopology.
+    type Topics = Option<Arc<Topology>>;
+
+    const FIRST_GROUP_EPOCH: i32 = 1;
+    /// A member that waits for the first real assignment has this epoch, because 0 means joining.
+    const FIRST_TARGET_EPOCH: i32 = 1;
+
+    fn rebalance_timeout_ms(&self) -> i32 {
+        self.rebalance_timeout_ms
+    }
 }
 
 /// The facts that a member, which is one thread of an application's process, has sent about itself.
@@ -96,19 +85,7 @@ pub struct Endpoint {
 pub type HeldTasks = BTreeMap<Task, (Role, i32)>;
 
 /// The position of a member on the way to its target assignment.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CurrentTasks {
-    /// The member epoch: that of the last target assignment for which the member has given up all that it had to.
-    pub epoch: i32,
-    /// The epoch that the member still has if responses were lost.
-    pub previous_epoch: i32,
-    /// The thing that the member waits for.
-    pub progress: Progress,
-    /// The tasks that the member may run.
-    pub assigned: HeldTasks,
-    /// The tasks that it is told to give up, and may still run.
-    pub revoking: HeldTasks,
-}
+pub type CurrentTasks = CurrentAssignment<HeldTasks>;
 
 /// The tasks and their roles.
 pub(crate) fn without_epochs(held: &HeldTasks) -> Tasks {
@@ -118,17 +95,14 @@ pub(crate) fn without_epochs(held: &HeldTasks) -> Tasks {
 impl StreamsRecord {
     pub(super) fn encode(&self, group_id: &str) -> Encoded {
         let (schema, member_id, value) = match self {
-            StreamsRecord::GroupEpoch(value) => (GROUP_EPOCH, None, encode(value, put_group_epoch)),
-            StreamsRecord::Member(id, value) => (MEMBER, Some(id), encode(value, |out, it| put_member(out, it))),
-            StreamsRecord::TargetEpoch(value) => (TARGET_EPOCH, None, encode(value, put_target_epoch)),
-            StreamsRecord::Target(id, value) => (TARGET, Some(id), encode(value, put_target)),
-            StreamsRecord::Current(id, value) => (CURRENT, Some(id), encode(value, put_current)),
-            StreamsRecord::Topology(value) => (TOPOLOGY, None, encode(value, |out, it| put_topology(out, it))),
+            StreamsRecord::GroupEpoch(value) => (GROUP_EPOCH, None, encode_value(value, put_group_epoch)),
+            StreamsRecord::Member(id, value) => (MEMBER, Some(id), encode_value(value, |out, it| put_member(out, it))),
+            StreamsRecord::TargetEpoch(value) => (TARGET_EPOCH, None, encode_value(value, put_target_epoch)),
+            StreamsRecord::Target(id, value) => (TARGET, Some(id), encode_value(value, put_target)),
+            StreamsRecord::Current(id, value) => (CURRENT, Some(id), encode_value(value, put_current)),
+            StreamsRecord::Topics(value) => (TOPOLOGY, None, encode_value(value, |out, it| put_topology(out, it))),
         };
-        let mut key = schema.to_be_bytes().to_vec();
-        put_string(&mut key, group_id);
-        member_id.inspect(|member_id| put_string(&mut key, member_id));
-        Encoded { key, value }
+        Encoded { key: encode_key(schema, group_id, member_id), value }
     }
 
     /// Decodes a record of `schema`. `key` is behind the group's id.
@@ -138,36 +112,30 @@ impl StreamsRecord {
         value: Option<&[u8]>,
     ) -> Result<StreamsRecord, DecodeError> {
         Ok(match schema {
-            GROUP_EPOCH => StreamsRecord::GroupEpoch(decode(value, group_epoch)?),
-            MEMBER => StreamsRecord::Member(key.string()?, decode(value, member)?.map(Arc::new)),
-            TARGET_EPOCH => StreamsRecord::TargetEpoch(decode(value, target_epoch)?),
-            TARGET => StreamsRecord::Target(key.string()?, decode(value, target)?),
-            CURRENT => StreamsRecord::Current(key.string()?, decode(value, current)?),
-            TOPOLOGY => StreamsRecord::Topology(decode(value, topology)?.map(Arc::new)),
+            GROUP_EPOCH => StreamsRecord::GroupEpoch(decode_value(value, group_epoch)?),
+            MEMBER => StreamsRecord::Member(key.string()?, decode_value(value, member)?.map(Arc::new)),
+            TARGET_EPOCH => StreamsRecord::TargetEpoch(decode_value(value, target_epoch)?),
+            TARGET => StreamsRecord::Target(key.string()?, decode_value(value, target)?),
+            CURRENT => StreamsRecord::Current(key.string()?, decode_value(value, current)?),
+            TOPOLOGY => StreamsRecord::Topics(decode_value(value, topology)?.map(Arc::new)),
             version => return Err(DecodeError::UnknownKeyVersion { version }),
         })
     }
 }
 
-fn put_group_epoch(out: &mut Vec<u8>, value: &StreamsEpoch) {
+fn put_group_epoch(out: &mut Vec<u8>, value: &GroupEpoch) {
     out.put_i32(value.epoch);
     out.put_i64(value.topics_hash);
 
     let mut configs = Vec::new();
     put_pairs(&mut configs, &[(STANDBY_REPLICAS.into(), value.standby_replicas.to_string().into())]);
-    out.put_u8(2);
-    for (tag, field) in [(0, &value.validated_topology_epoch.to_be_bytes()[..]), (1, &configs)] {
-        out.put_u8(tag);
-        put_unsigned_varint(out, field.len());
-        out.put_slice(field);
-    }
+    let validated = value.validated_topology_epoch.to_be_bytes().to_vec();
+    put_tagged_fields(out, &[(0, Some(validated)), (1, Some(configs))]);
 }
 
-fn group_epoch(reader: &mut Reader<'_>) -> Result<StreamsEpoch, DecodeError> {
-    let (epoch, topics_hash) = (reader.i32()?, reader.i64()?);
-    let mut value = StreamsEpoch { epoch, topics_hash, validated_topology_epoch: -1, standby_replicas: 0 };
-    reader.tagged_fields(|tag, field| {
-        let mut field = Reader::flexible(field);
+fn group_epoch(reader: &mut Reader<'_>) -> Result<GroupEpoch, FieldError> {
+    let mut value = GroupEpoch::new(reader.i32()?, reader.i64()?);
+    reader.tagged_fields(|tag, mut field| {
         match tag {
             0 => value.validated_topology_epoch = field.i32()?,
             1 => {
@@ -202,7 +170,7 @@ fn put_member(out: &mut Vec<u8>, member: &StreamsMember) {
     put_end(out, None);
 }
 
-fn member(reader: &mut Reader<'_>) -> Result<StreamsMember, DecodeError> {
+fn member(reader: &mut Reader<'_>) -> Result<StreamsMember, FieldError> {
     let member = StreamsMember {
         instance_id: reader.nullable_string()?,
         rack_id: reader.nullable_string()?,
@@ -217,11 +185,11 @@ fn member(reader: &mut Reader<'_>) -> Result<StreamsMember, DecodeError> {
     end(reader).map(|_| member)
 }
 
-fn endpoint(reader: &mut Reader<'_>) -> Result<Option<Endpoint>, DecodeError> {
-    if i8::from_be_bytes(reader.array()?) < 0 {
+fn endpoint(reader: &mut Reader<'_>) -> Result<Option<Endpoint>, FieldError> {
+    if i8::from_be_bytes(reader.fixed()?) < 0 {
         return Ok(None);
     }
-    let endpoint = Endpoint { host: reader.string()?, port: u16::from_be_bytes(reader.array()?) };
+    let endpoint = Endpoint { host: reader.string()?, port: u16::from_be_bytes(reader.fixed()?) };
     end(reader).map(|_| Some(endpoint))
 }
 
@@ -230,7 +198,7 @@ fn put_target(out: &mut Vec<u8>, tasks: &Tasks) {
     put_end(out, None);
 }
 
-fn target(reader: &mut Reader<'_>) -> Result<Tasks, DecodeError> {
+fn target(reader: &mut Reader<'_>) -> Result<Tasks, FieldError> {
     let tasks = without_epochs(&held(reader, 0)?);
     end(reader).map(|_| tasks)
 }
@@ -246,10 +214,10 @@ fn put_current(out: &mut Vec<u8>, current: &CurrentTasks) {
     put_end(out, None);
 }
 
-fn current(reader: &mut Reader<'_>) -> Result<CurrentTasks, DecodeError> {
+fn current(reader: &mut Reader<'_>) -> Result<CurrentTasks, FieldError> {
     let (epoch, previous_epoch) = (reader.i32()?, reader.i32()?);
     // A state of a later version counts as the one in which the member is looked at anew.
-    let progress = match reader.array()? {
+    let progress = match reader.fixed()? {
         [1] => Progress::Stable,
         [3] => Progress::Unreleased,
         _ => Progress::Unrevoked,
@@ -263,30 +231,23 @@ fn put_tasks(out: &mut Vec<u8>, tasks: &Tasks, held: Option<&HeldTasks>) {
     for list in [by_subtopology(tasks, Role::Active), by_subtopology(tasks, Role::Standby), Vec::new()] {
         put_array(out, &list, |out, (subtopology, partitions)| {
             put_compact_string(out, subtopology);
-            put_array(out, partitions, |out, partition| out.put_i32(*partition));
-            let epochs = held.map(|held| {
-                let since = |partition| held[&Task { subtopology: subtopology.clone(), partition }].1;
-                let mut epochs = Vec::new();
-                put_array(&mut epochs, partitions, |out, partition| out.put_i32(since(*partition)));
-                epochs
-            });
-            put_end(out, epochs);
+            let task = |partition: &i32| Task { subtopology: subtopology.clone(), partition: *partition };
+            let epochs = held.map(|held| partitions.iter().map(|partition| held[&task(partition)].1).collect());
+            put_indexes(out, partitions, epochs);
         });
     }
 }
 
 /// Reads the three lists of tasks. Those without an epoch of their own get `member_epoch`.
-fn held(reader: &mut Reader<'_>, member_epoch: i32) -> Result<HeldTasks, DecodeError> {
+fn held(reader: &mut Reader<'_>, member_epoch: i32) -> Result<HeldTasks, FieldError> {
     let mut held = HeldTasks::new();
     for role in [Some(Role::Active), Some(Role::Standby), None] {
-        for _ in 0..reader.len()? {
-            let (subtopology, partitions) = (reader.string()?, array(reader, |reader| reader.i32())?);
-            let epochs = end(reader)?.map_or(Ok(Vec::new()), |mut field| array(&mut field, |field| field.i32()))?;
+        for _ in 0..reader.length()? {
+            let (subtopology, indexes) = (reader.string()?, indexes(reader, member_epoch)?);
             let Some(role) = role else { continue };
-
-            let tasks = partitions.into_iter().map(|partition| Task { subtopology: subtopology.clone(), partition });
-            let epochs = epochs.into_iter().chain(std::iter::repeat(member_epoch));
-            held.extend(tasks.zip(epochs.map(|epoch| (role, epoch))));
+            for (partition, epoch) in indexes {
+                held.insert(Task { subtopology: subtopology.clone(), partition }, (role, epoch));
+            }
         }
     }
     Ok(held)
@@ -300,7 +261,7 @@ pub(super) mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::{CopartitionGroup, InternalTopic, Subtopology};
+    use crate::{CopartitionGroup, InternalTopic, Subtopology, TargetEpoch};
 
     fn text() -> impl Strategy<Value = Arc<str>> {
         ".{1,12}".prop_map(Arc::from)
@@ -376,15 +337,18 @@ pub(super) mod tests {
 
     pub(in crate::record) fn records() -> impl Strategy<Value = StreamsRecord> {
         let group_epoch =
-            any::<(i32, i64, i32, usize)>().prop_map(|(epoch, topics_hash, validated, standby_replicas)| {
-                StreamsEpoch { epoch, topics_hash, validated_topology_epoch: validated, standby_replicas }
+            any::<(i32, i64, i32, usize)>().prop_map(|(epoch, topics_hash, validated, standby_replicas)| GroupEpoch {
+                epoch,
+                topics_hash,
+                validated_topology_epoch: validated,
+                standby_replicas,
             });
         let target_epoch = any::<(i32, i64)>().prop_map(|(epoch, ms)| TargetEpoch { epoch, timestamp: Timestamp(ms) });
         let target = held().prop_map(|held| without_epochs(&held));
         prop_oneof![
             option::of(group_epoch).prop_map(StreamsRecord::GroupEpoch),
             option::of(target_epoch).prop_map(StreamsRecord::TargetEpoch),
-            option::of(topologies()).prop_map(StreamsRecord::Topology),
+            option::of(topologies()).prop_map(StreamsRecord::Topics),
             (text(), option::of(members())).prop_map(|(id, value)| StreamsRecord::Member(id, value)),
             (text(), option::of(target)).prop_map(|(id, value)| StreamsRecord::Target(id, value)),
             (text(), option::of(currents())).prop_map(|(id, value)| StreamsRecord::Current(id, value)),

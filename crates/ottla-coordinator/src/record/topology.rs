@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::BufMut;
+use ottla_protocol::fields::{FieldError, Reader};
 
-use super::codec::{DecodeError, Reader, put_compact_string};
-use super::consumer::{array, end, put_array, put_end};
+use super::codec::{end, put_array, put_compact_string, put_end, put_names};
 
 /// The structure of a streams application.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -104,26 +104,26 @@ pub(super) fn put_topology(out: &mut Vec<u8>, topology: &Topology) {
     put_end(out, None);
 }
 
-pub(super) fn topology(reader: &mut Reader<'_>) -> Result<Topology, DecodeError> {
-    let topology = Topology { epoch: reader.i32()?, subtopologies: array(reader, subtopology)? };
+pub(super) fn topology(reader: &mut Reader<'_>) -> Result<Topology, FieldError> {
+    let topology = Topology { epoch: reader.i32()?, subtopologies: reader.array(subtopology)? };
     end(reader).map(|_| topology)
 }
 
-fn subtopology(reader: &mut Reader<'_>) -> Result<Subtopology, DecodeError> {
+fn subtopology(reader: &mut Reader<'_>) -> Result<Subtopology, FieldError> {
     let (id, source_topics, _expressions) = (reader.string()?, names(reader)?, names(reader)?);
     let subtopology = Subtopology {
         id,
         source_topics,
-        changelog_topics: array(reader, internal_topic)?,
+        changelog_topics: reader.array(internal_topic)?,
         repartition_sinks: names(reader)?,
-        repartition_sources: array(reader, internal_topic)?,
-        copartition_groups: array(reader, copartition_group)?,
+        repartition_sources: reader.array(internal_topic)?,
+        copartition_groups: reader.array(copartition_group)?,
     };
     end(reader).map(|_| subtopology)
 }
 
-fn copartition_group(reader: &mut Reader<'_>) -> Result<CopartitionGroup, DecodeError> {
-    let mut positions = || array(reader, |reader| reader.i16());
+fn copartition_group(reader: &mut Reader<'_>) -> Result<CopartitionGroup, FieldError> {
+    let mut positions = || reader.array(Reader::i16);
     let (source_topics, _expressions, repartition_sources) = (positions()?, positions()?, positions()?);
     end(reader).map(|_| CopartitionGroup { source_topics, repartition_sources })
 }
@@ -136,7 +136,7 @@ fn put_internal_topic(out: &mut Vec<u8>, topic: &InternalTopic) {
     put_end(out, None);
 }
 
-fn internal_topic(reader: &mut Reader<'_>) -> Result<InternalTopic, DecodeError> {
+fn internal_topic(reader: &mut Reader<'_>) -> Result<InternalTopic, FieldError> {
     let topic = InternalTopic {
         name: reader.string()?,
         partitions: reader.i32()?,
@@ -146,12 +146,8 @@ fn internal_topic(reader: &mut Reader<'_>) -> Result<InternalTopic, DecodeError>
     end(reader).map(|_| topic)
 }
 
-fn put_names(out: &mut Vec<u8>, names: &[Arc<str>]) {
-    put_array(out, names, |out, name| put_compact_string(out, name));
-}
-
-fn names(reader: &mut Reader<'_>) -> Result<Vec<Arc<str>>, DecodeError> {
-    array(reader, |reader| reader.string())
+fn names(reader: &mut Reader<'_>) -> Result<Vec<Arc<str>>, FieldError> {
+    reader.array(Reader::string)
 }
 
 /// A key and its value.
@@ -165,8 +161,8 @@ pub(super) fn put_pairs(out: &mut Vec<u8>, pairs: &[Pair]) {
     });
 }
 
-pub(super) fn pairs(reader: &mut Reader<'_>) -> Result<Vec<Pair>, DecodeError> {
-    array(reader, |reader| {
+pub(super) fn pairs(reader: &mut Reader<'_>) -> Result<Vec<Pair>, FieldError> {
+    reader.array(|reader| {
         let pair = (reader.string()?, reader.string()?);
         end(reader).map(|_| pair)
     })

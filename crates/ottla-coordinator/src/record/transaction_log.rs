@@ -7,9 +7,12 @@ use std::sync::Arc;
 
 use bytes::BufMut;
 use ottla_base::{PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicName, TopicPartition};
+use ottla_protocol::fields::Reader;
 
 use super::Encoded;
-use super::codec::{DecodeError, Reader, put_compact_string, put_string, put_unsigned_varint};
+use super::codec::{
+    DecodeError, encode_key, end, open_value, put_array, put_compact_string, put_end, put_tagged_fields,
+};
 use crate::Producer;
 use crate::transaction::{Transaction, TransactionState, TransactionVersion};
 
@@ -18,6 +21,7 @@ const VALUE_VERSION: i16 = 1;
 const PREVIOUS_PRODUCER_ID_TAG: u32 = 0;
 const NEXT_PRODUCER_ID_TAG: u32 = 1;
 const CLIENT_VERSION_TAG: u32 = 2;
+const NULL_ARRAY: u8 = 0;
 
 /// The state of a transactional id. Without a value it is a tombstone: the id has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,10 +34,7 @@ pub struct TransactionRecord {
 
 impl TransactionRecord {
     pub(crate) fn encode(&self) -> Encoded {
-        let mut key = Vec::with_capacity(4 + self.transactional_id.len());
-        key.put_i16(KEY_VERSION);
-        put_string(&mut key, &self.transactional_id);
-        Encoded { key, value: self.value.as_ref().map(encode) }
+        Encoded { key: encode_key(KEY_VERSION, &self.transactional_id, None), value: self.value.as_ref().map(encode) }
     }
 
     /// Decodes the key and the value of a record.
@@ -57,52 +58,43 @@ fn encode(value: &Transaction) -> Vec<u8> {
     let status = TransactionState::ALL.iter().position(|state| *state == value.state);
     out.put_u8(status.expect("every state is listed") as u8);
     match value.state {
-        TransactionState::Empty => put_unsigned_varint(&mut out, 0),
+        TransactionState::Empty => out.put_u8(NULL_ARRAY),
         _ => put_partitions(&mut out, &value.partitions),
     }
     out.put_i64(value.updated_at.0);
     out.put_i64(value.started_at.0);
-    let previous = value.previous_producer_id.map(|id| id.0.to_be_bytes());
-    let next = value.next_producer_id.map(|id| id.0.to_be_bytes());
+    let encode_id = |id: ProducerId| id.0.to_be_bytes().to_vec();
     let fields = [
-        previous.as_ref().map(|id| (PREVIOUS_PRODUCER_ID_TAG, &id[..])),
-        next.as_ref().map(|id| (NEXT_PRODUCER_ID_TAG, &id[..])),
-        (value.version == TransactionVersion::V2).then_some((CLIENT_VERSION_TAG, &[0, 2][..])),
+        (PREVIOUS_PRODUCER_ID_TAG, value.previous_producer_id.map(encode_id)),
+        (NEXT_PRODUCER_ID_TAG, value.next_producer_id.map(encode_id)),
+        (CLIENT_VERSION_TAG, (value.version == TransactionVersion::V2).then(|| vec![0, 2])),
     ];
-    put_unsigned_varint(&mut out, fields.iter().flatten().count());
-    for (tag, field) in fields.into_iter().flatten() {
-        put_unsigned_varint(&mut out, tag as usize);
-        put_unsigned_varint(&mut out, field.len());
-        out.put_slice(field);
-    }
+    put_tagged_fields(&mut out, &fields);
     out
 }
 
 fn put_partitions(out: &mut Vec<u8>, partitions: &BTreeSet<TopicPartition>) {
     let partitions: Vec<_> = partitions.iter().collect();
-    let topics = || partitions.chunk_by(|a, b| a.topic == b.topic);
-    put_unsigned_varint(out, topics().count() + 1);
-    for of_topic in topics() {
+    let topics = Vec::from_iter(partitions.chunk_by(|a, b| a.topic == b.topic));
+    put_array(out, &topics, |out, of_topic| {
         put_compact_string(out, of_topic[0].topic.as_str());
-        put_unsigned_varint(out, of_topic.len() + 1);
-        of_topic.iter().for_each(|partition| out.put_i32(partition.partition.0));
-        put_unsigned_varint(out, 0);
-    }
+        put_array(out, of_topic, |out, partition| out.put_i32(partition.partition.0));
+        put_end(out, None);
+    });
 }
 
 fn decode(bytes: &[u8]) -> Result<Transaction, DecodeError> {
-    let reader = &mut Reader::new(bytes);
-    reader.value_version_flexible_from(0..=VALUE_VERSION, 1)?;
+    let (_, mut reader) = open_value(bytes, VALUE_VERSION, 1)?;
     let producer = Producer { id: ProducerId(reader.i64()?), epoch: ProducerEpoch(reader.i16()?) };
     let timeout_ms = reader.i32()?;
-    let [status] = reader.array()?;
+    let [status] = reader.fixed()?;
     let mut value = Transaction {
         producer,
         previous_producer_id: None,
         next_producer_id: None,
         timeout_ms,
         state: *TransactionState::ALL.get(usize::from(status)).ok_or(DecodeError::UnknownState { state: status })?,
-        partitions: partitions(reader)?,
+        partitions: partitions(&mut reader)?,
         updated_at: Timestamp(reader.i64()?),
         started_at: Timestamp(reader.i64()?),
         version: TransactionVersion::V1,
@@ -110,8 +102,7 @@ fn decode(bytes: &[u8]) -> Result<Transaction, DecodeError> {
     if value.state.is_idle() {
         value.partitions.clear();
     }
-    reader.tagged_fields(|tag, field| {
-        let mut field = Reader::new(field);
+    reader.tagged_fields(|tag, mut field| {
         let named = |id| (id >= 0).then_some(ProducerId(id));
         match tag {
             PREVIOUS_PRODUCER_ID_TAG => value.previous_producer_id = named(field.i64()?),
@@ -128,10 +119,10 @@ fn partitions(reader: &mut Reader<'_>) -> Result<BTreeSet<TopicPartition>, Decod
     let mut partitions = BTreeSet::new();
     for _ in 0..reader.nullable_len()?.unwrap_or(0) {
         let topic = TopicName::new(&reader.string()?)?;
-        for _ in 0..reader.len()? {
+        for _ in 0..reader.length()? {
             partitions.insert(TopicPartition::new(topic.clone(), PartitionIndex(reader.i32()?)));
         }
-        reader.tagged_fields(|_, _| Ok(()))?;
+        end(reader)?;
     }
     Ok(partitions)
 }

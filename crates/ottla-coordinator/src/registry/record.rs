@@ -19,12 +19,13 @@
 use std::sync::Arc;
 
 use bytes::BufMut;
+use ottla_protocol::fields::{FieldError, Reader};
 use ottla_protocol::plain_json;
 use ottla_protocol::registry::{Config, Definition, Format, Guid, Level, Mode, Reference, SchemaId, Stored};
 use serde_json::Value;
 
 use super::fingerprint::Fingerprint;
-use crate::record::{DecodeError, Encoded};
+use crate::record::{DecodeError, Encoded, decode_value};
 
 const NO_OP: i16 = 0;
 const MAX_ID: i16 = 1;
@@ -104,18 +105,18 @@ impl Record {
     }
 
     pub(super) fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Record, DecodeError> {
-        let mut key = Reader(key.ok_or(DecodeError::NoKey)?);
+        let key = &mut Reader::new(key.ok_or(DecodeError::NoKey)?);
         Ok(match key.i16()? {
             NO_OP => Record::NoOp,
-            MAX_ID => Record::MaxId(read_value(value, Reader::id)?.ok_or(DecodeError::Truncated)?),
+            MAX_ID => Record::MaxId(SchemaId(decode_value(value, Reader::i32)?.ok_or(FieldError::Truncated)?)),
             SCHEMA => {
-                let id = key.id()?;
-                Record::Schema(id, read_value(value, |it| it.schema(id))?.map(Box::new))
+                let id = SchemaId(key.i32()?);
+                Record::Schema(id, decode_value(value, |it| schema(it, id))?.map(Box::new))
             }
-            VERSION => Record::Version(key.text()?.into(), key.i32()?, read_value(value, Reader::version)?),
-            MAX_VERSION => Record::MaxVersion(key.text()?.into(), read_value(value, Reader::i32)?),
-            CONFIG => Record::Config(key.text()?.into(), read_value(value, Reader::config)?),
-            MODE => Record::Mode(key.text()?.into(), read_value(value, |it| it.code(&MODES))?),
+            VERSION => Record::Version(text(key)?.into(), key.i32()?, decode_value(value, version)?),
+            MAX_VERSION => Record::MaxVersion(text(key)?.into(), decode_value(value, Reader::i32)?),
+            CONFIG => Record::Config(text(key)?.into(), decode_value(value, config)?),
+            MODE => Record::Mode(text(key)?.into(), decode_value(value, |it| code(it, &MODES))?),
             version => return Err(DecodeError::UnknownKeyVersion { version }),
         })
     }
@@ -179,83 +180,49 @@ impl Writer {
     }
 }
 
-struct Reader<'a>(&'a [u8]);
-
-fn read_value<'a, T>(
-    value: Option<&'a [u8]>,
-    read: impl FnOnce(&mut Reader<'a>) -> Result<T, DecodeError>,
-) -> Result<Option<T>, DecodeError> {
-    let Some(mut value) = value.map(Reader) else { return Ok(None) };
-    match value.i16()? {
-        VALUE_VERSION => read(&mut value).map(Some),
-        version => Err(DecodeError::UnknownValueVersion { version }),
-    }
+fn count(reader: &mut Reader<'_>) -> Result<usize, FieldError> {
+    Ok(u32::from_be_bytes(reader.fixed()?) as usize)
 }
 
-impl<'a> Reader<'a> {
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
-        let (array, rest) = self.0.split_first_chunk().ok_or(DecodeError::Truncated)?;
-        self.0 = rest;
-        Ok(*array)
-    }
+fn text<'a>(reader: &mut Reader<'a>) -> Result<&'a str, FieldError> {
+    let len = count(reader)?;
+    reader.text(len)
+}
 
-    fn i16(&mut self) -> Result<i16, DecodeError> {
-        self.array().map(i16::from_be_bytes)
-    }
+fn json(reader: &mut Reader<'_>) -> Result<Option<Value>, DecodeError> {
+    let text = Some(text(reader)?).filter(|text| !text.is_empty());
+    text.map(|text| plain_json::parse(text.as_bytes())).transpose().map_err(|_| DecodeError::UnknownValue)
+}
 
-    fn i32(&mut self) -> Result<i32, DecodeError> {
-        self.array().map(i32::from_be_bytes)
-    }
+fn code<T: Copy>(reader: &mut Reader<'_>, table: &[T]) -> Result<T, DecodeError> {
+    let [code] = reader.fixed()?;
+    table.get(usize::from(code)).copied().ok_or(DecodeError::UnknownValue)
+}
 
-    fn id(&mut self) -> Result<SchemaId, DecodeError> {
-        self.i32().map(SchemaId)
-    }
+fn version(reader: &mut Reader<'_>) -> Result<VersionValue, DecodeError> {
+    let (id, is_deleted) = (SchemaId(reader.i32()?), code(reader, &BOOLEANS)?);
+    Ok(VersionValue { id, is_deleted, is_local: reader.rest().first() == Some(&1) })
+}
 
-    fn count(&mut self) -> Result<usize, DecodeError> {
-        Ok(u32::from_be_bytes(self.array()?) as usize)
-    }
+fn config(reader: &mut Reader<'_>) -> Result<Config, DecodeError> {
+    Ok(Config { level: code(reader, &LEVELS)?, normalize: code(reader, &SWITCHES)? })
+}
 
-    fn text(&mut self) -> Result<&'a str, DecodeError> {
-        let len = self.count()?;
-        let (text, rest) = self.0.split_at_checked(len).ok_or(DecodeError::Truncated)?;
-        self.0 = rest;
-        std::str::from_utf8(text).map_err(|_| DecodeError::InvalidUtf8)
+fn schema(reader: &mut Reader<'_>, id: SchemaId) -> Result<SchemaValue, DecodeError> {
+    let guid = Guid(reader.fixed()?);
+    let fingerprint = Fingerprint { version: u8::from_be_bytes(reader.fixed()?), hash: reader.fixed()? };
+    let mut definition = Definition {
+        format: code(reader, &FORMATS)?,
+        text: text(reader)?.to_owned(),
+        metadata: json(reader)?,
+        rule_set: json(reader)?,
+        references: Vec::new(),
+    };
+    let mut target_ids = Vec::new();
+    for _ in 0..count(reader)? {
+        let reference = Reference { name: text(reader)?.into(), subject: text(reader)?.into(), version: reader.i32()? };
+        definition.references.push(reference);
+        target_ids.push(SchemaId(reader.i32()?));
     }
-
-    fn json(&mut self) -> Result<Option<Value>, DecodeError> {
-        let text = Some(self.text()?).filter(|text| !text.is_empty());
-        text.map(|text| plain_json::parse(text.as_bytes())).transpose().map_err(|_| DecodeError::UnknownValue)
-    }
-
-    fn code<T: Copy>(&mut self, table: &[T]) -> Result<T, DecodeError> {
-        let [code] = self.array()?;
-        table.get(usize::from(code)).copied().ok_or(DecodeError::UnknownValue)
-    }
-
-    fn version(&mut self) -> Result<VersionValue, DecodeError> {
-        Ok(VersionValue { id: self.id()?, is_deleted: self.code(&BOOLEANS)?, is_local: self.0.first() == Some(&1) })
-    }
-
-    fn config(&mut self) -> Result<Config, DecodeError> {
-        Ok(Config { level: self.code(&LEVELS)?, normalize: self.code(&SWITCHES)? })
-    }
-
-    fn schema(&mut self, id: SchemaId) -> Result<SchemaValue, DecodeError> {
-        let guid = Guid(self.array()?);
-        let fingerprint = Fingerprint { version: u8::from_be_bytes(self.array()?), hash: self.array()? };
-        let mut definition = Definition {
-            format: self.code(&FORMATS)?,
-            text: self.text()?.to_owned(),
-            metadata: self.json()?,
-            rule_set: self.json()?,
-            references: Vec::new(),
-        };
-        let mut target_ids = Vec::new();
-        for _ in 0..self.count()? {
-            let reference = Reference { name: self.text()?.into(), subject: self.text()?.into(), version: self.i32()? };
-            definition.references.push(reference);
-            target_ids.push(self.id()?);
-        }
-        Ok(SchemaValue { stored: Stored { id, guid, definition }, fingerprint, target_ids })
-    }
+    Ok(SchemaValue { stored: Stored { id, guid, definition }, fingerprint, target_ids })
 }

@@ -9,8 +9,9 @@ use bytes::Bytes;
 use ottla_base::Instant;
 use ottla_protocol::consumer::{Assignment, Subscription};
 
+use super::ConsumerGroup;
 use super::members::distinct;
-use super::{ConsumerGroup, JOIN_EPOCH};
+use crate::group::assigned::JOIN_EPOCH;
 use crate::group::classic::CONSUMER;
 use crate::partitions::Partitions;
 use crate::record::{ClassicMember, ConsumerMember, Progress};
@@ -61,7 +62,7 @@ impl ConsumerGroup {
 
     /// True if all classic members support the protocol.
     pub(super) fn is_common(&self, protocol: &str) -> bool {
-        self.index.protocols.get(protocol) == self.index.classic_count
+        self.own.index.protocols.get(protocol) == self.own.index.classic_count
     }
 
     /// The response to the join of a member.

@@ -7,16 +7,10 @@ use ottla_base::Instant;
 
 use super::ConsumerGroup;
 use super::members::distinct;
+use crate::group::assigned::{JOIN_EPOCH, PAUSE_EPOCH, check_request, is_blank};
 use crate::partitions::Partitions;
-use crate::record::{ConsumerMember, STRING_LEN_MAX};
+use crate::record::ConsumerMember;
 use crate::{ConsumerConfig, Error};
-
-/// The epoch with which a member joins, or joins again after it was fenced.
-pub(crate) const JOIN_EPOCH: i32 = 0;
-/// The epoch with which a member leaves.
-pub(crate) const LEAVE_EPOCH: i32 = -1;
-/// The epoch with which a static member stops. Its partitions wait for its successor until its session ends.
-pub(crate) const PAUSE_EPOCH: i32 = -2;
 
 /// A ConsumerGroupHeartbeat request. What is `None` has not changed since the member's last one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,7 +59,6 @@ pub struct ConsumerReply {
 impl ConsumerHeartbeat {
     /// Checks the request as far as that does not depend on the group. Errors: `InvalidHeartbeat`, `FieldTooLong`, `UnsupportedAssignor`.
     pub(crate) fn check(&self, config: &ConsumerConfig) -> Result<(), Error> {
-        let is_blank = |text: &str| text.trim().is_empty();
         let joins = self.member_epoch == JOIN_EPOCH;
         let flaws = [
             (is_blank(&self.member_id) && (self.requires_member_id || !joins), "the member id is empty"),
@@ -84,14 +77,9 @@ impl ConsumerHeartbeat {
             ),
             (self.member_epoch < PAUSE_EPOCH, "the member epoch is below -2"),
         ];
-        if let Some((_, flaw)) = flaws.into_iter().find(|(has_flaw, _)| *has_flaw) {
-            return Err(Error::InvalidHeartbeat { flaw });
-        }
         let ids = [&self.group_id, &self.member_id, &self.client_id, &self.client_host];
         let optional = [&self.instance_id, &self.rack_id, &self.expression, &self.assignor].into_iter().flatten();
-        if optional.chain(ids).chain(self.topics.iter().flatten()).any(|text| text.len() > STRING_LEN_MAX) {
-            return Err(Error::FieldTooLong { field: "a name in the heartbeat" });
-        }
+        check_request(&flaws, optional.chain(ids).chain(self.topics.iter().flatten()).map(String::len))?;
         match &self.assignor {
             Some(name) if config.assignors.iter().all(|assignor| assignor.name() != name) => {
                 let supported: Vec<_> = config.assignors.iter().map(|assignor| assignor.name()).collect();
@@ -171,7 +159,7 @@ impl ConsumerGroup {
     ) -> ConsumerReply {
         let current = self.current(&member_id);
         let is_unconfirmed = self.unconfirmed.contains_key(&member_id) || !current.revoking.is_empty();
-        let is_new_here = self.loaded_at.is_some_and(|loaded_at| now < loaded_at + config.session_timeout);
+        let is_new_here = self.own.loaded_at.is_some_and(|loaded_at| now < loaded_at + config.session_timeout);
         let assignment = (is_told || is_unconfirmed || is_new_here).then(|| current.assigned.keys().copied().collect());
         ConsumerReply {
             member_id,

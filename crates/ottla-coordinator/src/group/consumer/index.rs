@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::partitions::{PartitionId, Partitions};
-use crate::record::{ConsumerMember, CurrentAssignment, Progress, ResolvedExpression};
+use crate::record::{ConsumerMember, CurrentAssignment, Held, Progress, ResolvedExpression};
 
 /// The memory of a member besides the texts and bytes that it sends.
 const MEMBER_BYTES: usize = 1024;
@@ -97,7 +97,7 @@ impl Indexed for Partitions {
     fn count(&self, _: &Arc<str>, _: isize, _: &mut Index) {}
 }
 
-impl Indexed for CurrentAssignment {
+impl Indexed for CurrentAssignment<Held> {
     /// Its partitions are counted with the target assignment.
     fn bytes(&self, _: &str) -> usize {
         0

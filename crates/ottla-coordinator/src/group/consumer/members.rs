@@ -1,21 +1,14 @@
-//! The records by which members join, change and leave.
+//! The records by which members join and change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ottla_base::Timestamp;
-
+use super::ConsumerGroup;
 use super::index::Indexed;
-use super::{ConsumerGroup, PAUSE_EPOCH};
-use crate::record::{ConsumerMember, ConsumerRecord, CurrentAssignment, Held, TargetEpoch};
+use crate::record::{ConsumerMember, ConsumerRecord};
 use crate::{ConsumerConfig, Error, MemberMemory};
 
 impl ConsumerGroup {
-    /// The member with this id.
-    pub(crate) fn member(&self, member_id: &str) -> Option<&Arc<ConsumerMember>> {
-        self.recorded.members.get(member_id)
-    }
-
     /// The member with this id, which must hold the group instance id if there is one. Errors: `UnknownMember`, `FencedInstance`.
     pub(crate) fn find_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<&ConsumerMember, Error> {
         if instance_id.is_some() && **self.holder_of(instance_id).ok_or(Error::UnknownMember)? != *member_id {
@@ -26,7 +19,7 @@ impl ConsumerGroup {
 
     /// The id of the member that has a group instance id.
     pub(super) fn holder_of(&self, instance_id: Option<&str>) -> Option<&Arc<str>> {
-        self.index.instances.get(instance_id?)
+        self.own.index.instances.get(instance_id?)
     }
 
     pub(super) fn is_classic(&self, member_id: &str) -> bool {
@@ -59,7 +52,7 @@ impl ConsumerGroup {
         // A new expression raises the epoch once its topics are known.
         let is_alike =
             wishes(before) == wishes(&member) || (before.topics == member.topics && self.is_unmatched(&member));
-        let mut records: Vec<_> = predecessor.into_iter().flat_map(tombstones).collect();
+        let mut records: Vec<_> = predecessor.into_iter().flat_map(Self::tombstones_of).collect();
         records.push(ConsumerRecord::Member(member_id.clone(), Some(member)));
         if let Some(predecessor) = predecessor {
             records.push(ConsumerRecord::Target(member_id.clone(), Some(self.target(predecessor).clone())));
@@ -67,27 +60,6 @@ impl ConsumerGroup {
         }
         records.extend((!is_alike).then(|| ConsumerRecord::GroupEpoch(Some(self.next_epoch()))));
         Ok(records)
-    }
-
-    /// The record of a static member that stops. It reads nothing any more, so what it was to give up is free.
-    pub(crate) fn decide_pause(&self, member_id: &Arc<str>) -> ConsumerRecord {
-        let paused = CurrentAssignment { epoch: PAUSE_EPOCH, revoking: Held::new(), ..self.current(member_id).clone() };
-        ConsumerRecord::Current(member_id.clone(), Some(paused))
-    }
-
-    /// The records that remove members of the group. The epoch comes first, so that they may be appended in several batches.
-    pub(crate) fn decide_removal(&self, member_ids: &[Arc<str>], now: Timestamp) -> Vec<ConsumerRecord> {
-        let member_ids: BTreeSet<_> = member_ids.iter().collect();
-        let mut records = vec![ConsumerRecord::GroupEpoch(Some(self.next_epoch()))];
-        if member_ids.len() == self.recorded.members.len() {
-            // The retention of the group's offsets counts from now.
-            records.push(ConsumerRecord::TargetEpoch(Some(TargetEpoch {
-                epoch: self.assignment_epoch(),
-                timestamp: now,
-            })));
-        }
-        records.extend(member_ids.into_iter().flat_map(tombstones));
-        records
     }
 }
 
@@ -99,9 +71,4 @@ pub(crate) fn distinct(names: impl IntoIterator<Item = Arc<str>>) -> Arc<[Arc<st
 /// Everything about a member that calls for a new target assignment. As in Kafka, its assignor only counts in the next one.
 fn wishes(member: &ConsumerMember) -> (&[Arc<str>], [Option<&str>; 2]) {
     (&member.topics, [&member.expression, &member.rack_id].map(Option::as_deref))
-}
-
-fn tombstones(member_id: &Arc<str>) -> [ConsumerRecord; 3] {
-    let id = || member_id.clone();
-    [ConsumerRecord::Current(id(), None), ConsumerRecord::Target(id(), None), ConsumerRecord::Member(id(), None)]
 }

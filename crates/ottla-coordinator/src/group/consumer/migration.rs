@@ -6,9 +6,10 @@ use std::sync::Arc;
 use ottla_base::{CollectMap as _, PartitionIndex, Timestamp};
 use ottla_protocol::consumer::{Assignment, Subscription};
 
+use super::ConsumerGroup;
 use super::members::distinct;
 use super::target::hash_topics;
-use super::{ConsumerGroup, PAUSE_EPOCH};
+use crate::group::assigned::PAUSE_EPOCH;
 use crate::group::classic::{CONSUMER, ClassicGroup, Inheritance};
 use crate::partitions::Partitions;
 use crate::record::{
@@ -69,7 +70,7 @@ pub(crate) fn upgrade(
     let is_assigned = classic.state() == GroupState::Stable && taken == all;
     let topics_hash = if is_assigned { hash_topics(topics, names.iter(), has_racks) } else { 0 };
     let mut records = vec![
-        ConsumerRecord::GroupEpoch(Some(GroupEpoch { epoch, topics_hash })),
+        ConsumerRecord::GroupEpoch(Some(GroupEpoch::new(epoch, topics_hash))),
         ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp: now })),
     ];
     for (member_id, mut held, owned, member) in decoded {
@@ -101,14 +102,14 @@ fn upgraded(member: MemberMetadata, protocols: Arc<[Protocol]>, subscription: Su
 impl ConsumerGroup {
     /// True if no member speaks the newer protocol.
     pub(crate) fn has_only_classic_members(&self) -> bool {
-        self.index.classic_count == self.recorded.members.len()
+        self.own.index.classic_count == self.recorded.members.len()
     }
 
     /// True if a classic group of at most `members_max` members can take this one's place.
     pub(crate) fn fits_classic_group(&self, members_max: usize) -> bool {
         self.has_only_classic_members()
             && (1..=members_max).contains(&self.recorded.members.len())
-            && self.too_large_at != Some(self.group_epoch().epoch)
+            && self.own.too_large_at != Some(self.group_epoch().epoch)
     }
 
     /// The classic group that takes this one's place. Unless this one is stable, it has no leader and so rebalances.
@@ -146,12 +147,12 @@ impl ConsumerGroup {
         Inheritance {
             epochs: running.map(|(member_id, current)| (member_id.clone(), current.epoch)).collect_map(),
             protocols: protocols.collect_map(),
-            topics: self.index.topics.keys().map(|name| (name.clone(), topics.find(name))).collect_map(),
+            topics: self.own.index.topics.keys().map(|name| (name.clone(), topics.find(name))).collect_map(),
         }
     }
 
     /// Notes that the records of [`ConsumerGroup::downgraded`] do not fit into a batch. The group stays as it is until it changes.
     pub(crate) fn on_too_large(&mut self) {
-        self.too_large_at = Some(self.group_epoch().epoch);
+        self.own.too_large_at = Some(self.group_epoch().epoch);
     }
 }

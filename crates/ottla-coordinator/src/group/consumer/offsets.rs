@@ -27,19 +27,9 @@ impl ConsumerGroup {
         self.check_epoch(member_id, epoch)
     }
 
-    /// Checks that the group has the member, in this epoch. Errors: as [`ConsumerGroup::check_commit`].
-    pub(crate) fn check_epoch(&self, member_id: &str, epoch: i32) -> Result<(), Error> {
-        let member = self.member(member_id).ok_or(Error::UnknownMember)?;
-        match self.current(member_id).epoch {
-            current if current == epoch && epoch >= 0 => Ok(()),
-            current if member.classic.is_some() => Err(Error::IllegalGeneration { current }),
-            current => Err(Error::StaleMemberEpoch { current }),
-        }
-    }
-
     /// The topics that the members subscribe to; `None` while a regular expression has not been matched.
     pub(crate) fn subscribed_topics(&self) -> Option<BTreeSet<String>> {
-        let are_known = self.index.expressions.keys().all(|it| self.recorded.expressions.contains_key(it));
-        are_known.then(|| self.index.topics.keys().map(|name| name.to_string()).collect())
+        let are_known = self.own.index.expressions.keys().all(|it| self.own.expressions.contains_key(it));
+        are_known.then(|| self.own.index.topics.keys().map(|name| name.to_string()).collect())
     }
 }

@@ -57,11 +57,10 @@ impl ConsumerGroup {
         owned: Option<&Partitions>,
         named_epoch: Option<i32>,
         topics: &dyn Topics,
-    ) -> Option<(CurrentAssignment, bool)> {
+    ) -> Option<(CurrentAssignment<Held>, bool)> {
         let (current, epoch) = (self.current(member_id), self.assignment_epoch());
         let reads_any = |held: &Held| held.keys().any(|partition| owned.is_none_or(|owned| owned.contains(partition)));
-        let has_arrived = current.progress == Progress::Stable && current.epoch == epoch;
-        if has_arrived && !self.may_target_be_outdated(member_id) {
+        if self.has_arrived(member_id) && !self.may_target_be_outdated(member_id) {
             return None;
         }
         if reads_any(&current.revoking) {
@@ -85,7 +84,8 @@ impl ConsumerGroup {
                 revoking,
             }
         } else {
-            for partition in target.iter().filter(|it| self.index.owners.get(it).is_none_or(|owner| owner == member_id))
+            for partition in
+                target.iter().filter(|it| self.own.index.owners.get(it).is_none_or(|owner| owner == member_id))
             {
                 assigned.entry(*partition).or_insert(epoch);
             }
@@ -97,7 +97,7 @@ impl ConsumerGroup {
     }
 
     /// Adds the topics that a member has unsubscribed from, if any, to the revocation that it is in the middle of.
-    fn extend_revocation(&self, member_id: &str, topics: &dyn Topics) -> Option<CurrentAssignment> {
+    fn extend_revocation(&self, member_id: &str, topics: &dyn Topics) -> Option<CurrentAssignment<Held>> {
         let subscribed: BTreeSet<_> = self.topics_of(self.member(member_id)?).collect();
         let is_kept = |topic_id| topics.name_of(topic_id).is_none_or(|name| subscribed.contains(&*name));
         let current = self.current(member_id);
@@ -111,6 +111,6 @@ impl ConsumerGroup {
 
     /// True if another member may be reading a partition of this one's target.
     pub(super) fn awaits_release(&self, member_id: &str) -> bool {
-        self.target(member_id).iter().any(|it| self.index.owners.get(it).is_some_and(|owner| **owner != *member_id))
+        self.target(member_id).iter().any(|it| self.own.index.owners.get(it).is_some_and(|owner| **owner != *member_id))
     }
 }

@@ -12,7 +12,7 @@ use super::ConsumerGroup;
 use super::index::Indexed;
 use crate::assignor::{self, Assignor};
 use crate::partitions::Partitions;
-use crate::record::{ConsumerMember, ConsumerRecord, GroupEpoch, ResolvedExpression, TargetEpoch};
+use crate::record::{ConsumerMember, ConsumerRecord, ResolvedExpression};
 use crate::{ConsumerConfig, Error, MemberMemory, Now, Topics};
 
 /// The shortest time between two searches for the topics of one regular expression, each of which looks at all topics.
@@ -21,13 +21,13 @@ const MATCH_INTERVAL: Duration = Duration::from_secs(1);
 impl ConsumerGroup {
     /// True if the member has a regular expression whose topics are not known yet.
     pub(crate) fn is_unmatched(&self, member: &ConsumerMember) -> bool {
-        member.expression.as_ref().is_some_and(|expression| !self.recorded.expressions.contains_key(expression))
+        member.expression.as_ref().is_some_and(|expression| !self.own.expressions.contains_key(expression))
     }
 
     /// The member's regular expression, if it may match other topics than are recorded and it is time to look.
     pub(crate) fn expression_due(&self, member_id: &str, topics: &dyn Topics, now: Instant) -> Option<Arc<str>> {
         let is_due = |expression: &Arc<str>| {
-            let last = self.matched_at.get(expression);
+            let last = self.own.matched_at.get(expression);
             last.is_none_or(|(offset, at)| *offset != topics.metadata_offset() && now >= *at + MATCH_INTERVAL)
         };
         self.member(member_id)?.expression.clone().filter(is_due)
@@ -45,7 +45,7 @@ impl ConsumerGroup {
         let mut names = topics.matching(expression);
         names.retain(|name| may_describe(name));
         names.sort();
-        let known = self.recorded.expressions.get(expression);
+        let known = self.own.expressions.get(expression);
         // The deletion of a topic has raised the epoch already, through the hash of the topics.
         if known.is_some_and(|known| known.topics.iter().filter(|name| topics.find(name).is_some()).eq(&names)) {
             return Ok(Vec::new());
@@ -60,32 +60,25 @@ impl ConsumerGroup {
             ResolvedExpression { topics: names, metadata_offset: topics.metadata_offset(), timestamp: now.wall };
         memory.check([resolved.bytes(expression)], known.map_or(0, |known| known.bytes(expression)))?;
         let epoch = is_change.then(|| ConsumerRecord::GroupEpoch(Some(self.next_epoch())));
-        Ok([ConsumerRecord::Expression(expression.clone(), Some(resolved))].into_iter().chain(epoch).collect())
+        Ok([ConsumerRecord::Topics((expression.clone(), Some(resolved)))].into_iter().chain(epoch).collect())
     }
 
     /// Notes that the records of [`ConsumerGroup::decide_expression`] are applied.
     pub(crate) fn on_matched(&mut self, expression: Arc<str>, topics: &dyn Topics, now: Instant) {
-        self.matched_at.insert(expression, (topics.metadata_offset(), now));
+        self.own.matched_at.insert(expression, (topics.metadata_offset(), now));
     }
 
     /// The tombstones of the expressions that no member has any more. They come before [`ConsumerGroup::decide_topics`].
     pub(crate) fn decide_unused_expressions(&self) -> Vec<ConsumerRecord> {
-        let unused = self.recorded.expressions.keys().filter(|it| self.index.expressions.get(*it) == 0);
-        unused.map(|expression| ConsumerRecord::Expression(expression.clone(), None)).collect()
-    }
-
-    /// True if the subscriptions or the metadata have changed since [`ConsumerGroup::on_topics_checked`].
-    pub(crate) fn are_topics_unchecked(&self, topics: &dyn Topics) -> bool {
-        self.checked_at != Some(topics.metadata_offset())
+        let unused = self.own.expressions.keys().filter(|it| self.own.index.expressions.get(*it) == 0);
+        unused.map(|expression| ConsumerRecord::Topics((expression.clone(), None))).collect()
     }
 
     /// The record that calls for a new assignment, if a subscribed topic has been created, grown, moved to other racks or deleted.
-    /// `epoch_before` is the group epoch at the beginning of the operation, which raises it only once, as in Kafka.
+    /// `epoch_before` is the group epoch at the beginning of the operation.
     pub(crate) fn decide_topics(&self, topics: &dyn Topics, epoch_before: Option<i32>) -> Option<ConsumerRecord> {
-        let topics_hash = hash_topics(topics, self.index.topics.keys(), self.index.racked_count > 0);
-        let is_raised = self.is_raised_since(epoch_before);
-        let changed = GroupEpoch { topics_hash, ..if is_raised { self.group_epoch() } else { self.next_epoch() } };
-        (topics_hash != self.group_epoch().topics_hash).then_some(ConsumerRecord::GroupEpoch(Some(changed)))
+        let topics_hash = hash_topics(topics, self.own.index.topics.keys(), self.own.index.racked_count > 0);
+        self.decide_hash(topics_hash, self.is_raised_since(epoch_before))
     }
 
     /// True if the group epoch is no longer `epoch_before`, and has no target assignment yet.
@@ -93,24 +86,7 @@ impl ConsumerGroup {
         self.is_assignment_stale() && Some(self.group_epoch().epoch) != epoch_before
     }
 
-    /// Notes that the record of [`ConsumerGroup::decide_topics`] is applied.
-    pub(crate) fn on_topics_checked(&mut self, topics: &dyn Topics) {
-        self.checked_at = Some(topics.metadata_offset());
-    }
-
-    /// Returns true if a target assignment is to be computed now, and notes the attempt. All changes within one
-    /// `consumer.assignment.interval.ms` share an assignment.
-    pub(crate) fn begin_assignment(&mut self, config: &ConsumerConfig, now: Instant) -> bool {
-        let is_due =
-            self.is_assignment_stale() && self.assigned_at.is_none_or(|at| now >= at + config.assignment_interval);
-        if is_due {
-            self.assigned_at = Some(now);
-        }
-        is_due
-    }
-
-    /// The records of the target assignment for the group's epoch. The epoch comes last, so that they may be appended in several batches.
-    /// Errors: `MemberMemoryFull`.
+    /// The records of the target assignment for the group's epoch. Errors: `MemberMemoryFull`.
     pub(crate) fn decide_target(
         &self,
         topics: &dyn Topics,
@@ -130,7 +106,7 @@ impl ConsumerGroup {
         }
         let topic = |(name, subscribers)| {
             let (topic_id, count) = topics.find(name)?;
-            let racks = racks(topics, topic_id, count, self.index.racked_count > 0).collect();
+            let racks = racks(topics, topic_id, count, self.own.index.racked_count > 0).collect();
             Some(assignor::Topic { topic_id, racks, subscribers })
         };
         let subscribed: Vec<_> = subscribers.into_iter().filter_map(topic).collect();
@@ -140,11 +116,7 @@ impl ConsumerGroup {
 
         let replaced = self.recorded.targets.iter().map(|(id, target)| target.bytes(id)).sum();
         memory.check(members.iter().zip(&targets).map(|((id, _), target)| target.bytes(id)), replaced)?;
-        let changed =
-            members.into_iter().zip(targets).filter(|((id, _), target)| self.recorded.targets.get(*id) != Some(target));
-        let epoch = TargetEpoch { epoch: self.group_epoch().epoch, timestamp: now.wall };
-        let records = changed.map(|((id, _), target)| ConsumerRecord::Target(id.clone(), Some(target)));
-        Ok(records.chain([ConsumerRecord::TargetEpoch(Some(epoch))]).collect())
+        Ok(self.target_records(members.into_iter().map(|(id, _)| id).zip(targets), now.wall))
     }
 
     /// The member's target, without the topics that it has ceased to subscribe to since that was computed.
@@ -164,7 +136,7 @@ impl ConsumerGroup {
 
     /// The names of a member's topics. Some may come twice.
     pub(super) fn topics_of<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a str> {
-        let resolved = member.expression.as_ref().and_then(|expression| self.recorded.expressions.get(expression));
+        let resolved = member.expression.as_ref().and_then(|expression| self.own.expressions.get(expression));
         member.topics.iter().chain(resolved.into_iter().flat_map(|it| &it.topics)).map(Arc::as_ref)
     }
 

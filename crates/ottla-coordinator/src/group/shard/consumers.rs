@@ -7,8 +7,9 @@ use ottla_base::Uuid;
 
 use super::steps::Steps;
 use super::{Completions, GroupShard, ItemResults, Outcome};
+use crate::group::assigned::{JOIN_EPOCH, LEAVE_EPOCH, PAUSE_EPOCH};
 use crate::group::classic::{ClassicGroup, Effects};
-use crate::group::consumer::{self, ConsumerGroup, JOIN_EPOCH, LEAVE_EPOCH, PAUSE_EPOCH};
+use crate::group::consumer::{self, ConsumerGroup};
 use crate::group::{Group, Kind};
 use crate::record::Record;
 use crate::{
@@ -49,11 +50,8 @@ impl<W: PartitionWriter> GroupShard<W> {
             heartbeat(&mut steps, member_id, request, may_describe)
         });
         steps.finish();
-        // librdkafka gives a heartbeat no more time than its interval, so the response does not wait for the commits of others.
-        let own_end =
-            self.consumer_group(&request.group_id).ok().filter(|_| result.is_ok()).map(ConsumerGroup::end_offset);
-        let outcome = self.outcome(result, completed);
-        Outcome { wait_for: own_end.unwrap_or(outcome.wait_for), ..outcome }
+        let own_end = self.consumer_group(&request.group_id).ok().map(ConsumerGroup::end_offset);
+        self.heartbeat_outcome(result, own_end, completed)
     }
 
     /// ConsumerGroupDescribe. Errors: `GroupNotFound`, `OtherGroupType`.

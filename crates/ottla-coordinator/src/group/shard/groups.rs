@@ -81,17 +81,19 @@ impl Groups {
         for (group_id, group) in &mut self.by_id {
             group.classic.on_loaded(context);
             group.offsets.on_loaded();
+            let (cluster, memory, now) =
+                (&context.config.cluster, &context.config.member_memory, context.now.monotonic);
             if let Some(consumer) = &mut group.consumer {
-                consumer.on_loaded(&context.config.cluster.consumer_config(group_id), context.now.monotonic);
-                consumer.recharge(&context.config.member_memory);
+                consumer.on_loaded(&cluster.consumer_config(group_id), now);
+                consumer.recharge(memory);
             }
             if let Some(share) = &mut group.share {
-                share.on_loaded(&context.config.cluster.share_config(group_id), context.now.monotonic);
-                share.recharge(group_id, &context.config.member_memory);
+                share.start_timeouts(cluster.share_config(group_id).session_timeout, now);
+                share.recharge(group_id, memory);
             }
             if let Some(streams) = &mut group.streams {
-                streams.on_loaded(&context.config.cluster.streams_config(group_id), context.now.monotonic);
-                streams.recharge(&context.config.member_memory);
+                streams.start_timeouts(cluster.streams_config(group_id).session_timeout, now);
+                streams.recharge(memory);
             }
         }
     }

@@ -22,7 +22,7 @@ mod transactions;
 
 use std::sync::Arc;
 
-use ottla_base::{Entropy, Instant, LeaderEpoch, Timestamp};
+use ottla_base::{Entropy, Instant, LeaderEpoch, Offset, Timestamp};
 
 use groups::Groups;
 pub use offsets::ItemResults;
@@ -219,6 +219,18 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     fn outcome<R>(&self, response: R, completed: Completions) -> Outcome<R> {
         Outcome { response, completions: completions(completed), wait_for: self.journal.end_offset() }
+    }
+
+    /// The outcome of a heartbeat, which waits only for `own_end`, the end of its group's records, if it succeeds. librdkafka gives a
+    /// heartbeat no more time than its interval, which is too little to wait for the commits of others.
+    fn heartbeat_outcome<R>(
+        &self,
+        result: Result<R, Error>,
+        own_end: Option<Offset>,
+        completed: Completions,
+    ) -> Outcome<Result<R, Error>> {
+        let wait_for = own_end.filter(|_| result.is_ok()).unwrap_or(self.journal.end_offset());
+        Outcome { wait_for, ..self.outcome(result, completed) }
     }
 }
 

@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use super::{GroupShard, Outcome};
-use crate::group::consumer::{JOIN_EPOCH, LEAVE_EPOCH};
+use crate::group::assigned::{JOIN_EPOCH, LEAVE_EPOCH};
 use crate::group::share::ShareGroup;
-use crate::record::{Record, ShareRecord};
-use crate::{ConsumerReply, DescribedShareGroup, Error, Now, PartitionWriter, ShareConfig, ShareHeartbeat, Topics};
+use crate::record::{Record, ShareMember, ShareRecord};
+use crate::{ConsumerReply, DescribedConsumerGroup, Error, Now, PartitionWriter, ShareConfig, ShareHeartbeat, Topics};
 
 impl<W: PartitionWriter> GroupShard<W> {
     /// ShareGroupHeartbeat. A member that joins creates the group, and gets its partitions at once.
@@ -19,10 +19,8 @@ impl<W: PartitionWriter> GroupShard<W> {
     pub fn share_heartbeat(&mut self, request: &ShareHeartbeat, now: Now) -> Outcome<Result<ConsumerReply, Error>> {
         let result = self.try_share_heartbeat(request, now);
         self.set_deadline(&request.group_id);
-        // As for a consumer group, the response does not wait for the commits of others.
-        let own_end = self.share_group(&request.group_id).ok().filter(|_| result.is_ok()).map(ShareGroup::end_offset);
-        let outcome = self.outcome(result, Vec::new());
-        Outcome { wait_for: own_end.unwrap_or(outcome.wait_for), ..outcome }
+        let own_end = self.share_group(&request.group_id).ok().map(ShareGroup::end_offset);
+        self.heartbeat_outcome(result, own_end, Vec::new())
     }
 
     fn try_share_heartbeat(&mut self, request: &ShareHeartbeat, now: Now) -> Result<ConsumerReply, Error> {
@@ -38,7 +36,7 @@ impl<W: PartitionWriter> GroupShard<W> {
             return self.keep_share_member(request, now);
         }
         let member_id = request.member_id.as_str();
-        self.append_share_parts(group_id, self.share_group(group_id)?.decide_removal(&[member_id.into()]), now)?;
+        self.append_share_parts(group_id, self.share_group(group_id)?.decide_departure(&[member_id.into()]), now)?;
         let (member_id, heartbeat_interval) = (member_id.into(), Duration::ZERO);
         Ok(ConsumerReply { member_id, member_epoch: LEAVE_EPOCH, heartbeat_interval, assignment: None })
     }
@@ -52,17 +50,19 @@ impl<W: PartitionWriter> GroupShard<W> {
         let has_missed_response = request.member_epoch != group.current(member_id).epoch;
 
         let put = group.decide_member(request, &config, &memory).and_then(|it| self.append_share(group_id, it, now));
-        self.share_group_mut(group_id).renew_session(member_id, &config, now.monotonic);
+        self.share_group_mut(group_id).renew_session(member_id, config.session_timeout, now.monotonic);
         put?;
         self.check_share_topics(group_id, &*topics, &config, epoch_before, now)?;
-        if self.share_group_mut(group_id).begin_assignment(request.topics.is_some(), &config, now.monotonic) {
+        // A member that has just named its topics does not wait for the interval, or it would idle until its next heartbeat.
+        let interval = request.topics.is_none().then_some(config.assignment_interval);
+        if self.share_group_mut(group_id).begin_assignment(interval, now.monotonic) {
             let records = self.share_group(group_id)?.decide_target(&*topics, &config, &memory, now)?;
             self.append_share_parts(group_id, records, now)?;
         }
 
         let group = self.share_group(group_id)?;
         let next = group.decide_current(request);
-        let is_change = matches!(&next, Some(ShareRecord::Current(_, Some(next))) if next.partitions != group.current(member_id).partitions);
+        let is_change = matches!(&next, Some(ShareRecord::Current(_, Some(next))) if next.assigned != group.current(member_id).assigned);
         self.append_share(group_id, next, now)?;
         let current = self.share_group(group_id)?.current(member_id);
         let is_told = is_change || has_missed_response || request.topics.is_some();
@@ -70,7 +70,7 @@ impl<W: PartitionWriter> GroupShard<W> {
             member_id: member_id.into(),
             member_epoch: current.epoch,
             heartbeat_interval: config.heartbeat_interval,
-            assignment: is_told.then(|| current.partitions.clone()),
+            assignment: is_told.then(|| current.assigned.clone()),
         })
     }
 
@@ -98,7 +98,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     }
 
     /// ShareGroupDescribe. Errors: `GroupNotFound`, `OtherGroupType`.
-    pub fn describe_share_group(&self, group_id: &str) -> Outcome<Result<DescribedShareGroup, Error>> {
+    pub fn describe_share_group(&self, group_id: &str) -> Outcome<Result<DescribedConsumerGroup<ShareMember>, Error>> {
         let described = self.share_group(group_id).map(|group| group.describe(&*self.config.cluster.topics()));
         self.outcome(described, Vec::new())
     }
@@ -106,7 +106,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     /// Removes the members of a share group whose sessions are over.
     pub(super) fn expire_share_members(&mut self, group_id: &str, now: Now) -> Result<(), Error> {
         let group = self.share_group(group_id)?;
-        self.append_share_parts(group_id, group.decide_removal(&group.overdue(now.monotonic)), now)?;
+        self.append_share_parts(group_id, group.decide_departure(&group.overdue(now.monotonic)), now)?;
         self.set_deadline(group_id);
         Ok(())
     }

@@ -114,7 +114,7 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
             self.record_topics()?;
         }
         let now = self.now;
-        if !self.change(|group, config, _| group.begin_assignment(config, now.monotonic)) {
+        if !self.change(|group, config, _| group.begin_assignment(Some(config.assignment_interval), now.monotonic)) {
             return Ok(());
         }
         self.append_in_parts(self.group().decide_target(
@@ -154,9 +154,9 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
     ) -> Result<bool, Error> {
         let step = self.group().reconcile(member_id, owned, named_epoch, &*self.topics);
         let Some((next, is_new)) = step else { return Ok(false) };
-        let revoking_since = (!next.revoking.is_empty()).then_some(self.now.monotonic);
         self.append(vec![ConsumerRecord::Current(member_id.clone(), Some(next))])?;
-        self.group_mut().time_rebalance(member_id, revoking_since);
+        let now = self.now.monotonic;
+        self.group_mut().time_revocation(member_id, now);
         Ok(is_new)
     }
 
@@ -191,13 +191,13 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
 
     pub(super) fn renew_session(&mut self, member_id: &str) {
         let now = self.now.monotonic;
-        self.change(|group, config, _| group.renew_session(member_id, config, now));
+        self.change(|group, config, _| group.renew_session(member_id, config.session_timeout, now));
     }
 
     /// Begins the timeouts of a group that has just been made, and takes its memory.
     pub(super) fn start_timeouts(&mut self) {
         let now = self.now.monotonic;
-        self.change(|group, config, _| group.start_timeouts(config, now));
+        self.change(|group, config, _| group.start_timeouts(config.session_timeout, now));
         self.recharge();
     }
 

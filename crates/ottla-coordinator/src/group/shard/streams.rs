@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::{GroupShard, Outcome};
-use crate::group::consumer::{JOIN_EPOCH, LEAVE_EPOCH, PAUSE_EPOCH};
+use crate::group::assigned::{JOIN_EPOCH, LEAVE_EPOCH, PAUSE_EPOCH};
 use crate::group::streams::StreamsGroup;
 use crate::group::{Group, Kind};
 use crate::record::{Record, StreamsRecord};
@@ -21,12 +21,8 @@ impl<W: PartitionWriter> GroupShard<W> {
     pub fn streams_heartbeat(&mut self, request: &StreamsHeartbeat, now: Now) -> Outcome<Result<StreamsReply, Error>> {
         let result = self.try_streams_heartbeat(request, now);
         self.finish_streams_operation(&request.group_id);
-
-        // As for a consumer group, the response does not wait for the commits of others.
-        let own_end =
-            self.streams_group(&request.group_id).ok().filter(|_| result.is_ok()).map(StreamsGroup::end_offset);
-        let outcome = self.outcome(result, Vec::new());
-        Outcome { wait_for: own_end.unwrap_or(outcome.wait_for), ..outcome }
+        let own_end = self.streams_group(&request.group_id).ok().map(StreamsGroup::end_offset);
+        self.heartbeat_outcome(result, own_end, Vec::new())
     }
 
     fn try_streams_heartbeat(&mut self, request: &StreamsHeartbeat, now: Now) -> Result<StreamsReply, Error> {
@@ -59,7 +55,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     ) -> Result<i32, Error> {
         let (group_id, memory) = (Arc::<str>::from(request.group_id.as_str()), self.config.member_memory.clone());
         if let Some(group) = self.groups.streams_mut(&group_id) {
-            group.renew_session(&request.member_id, config, now.monotonic);
+            group.renew_session(&request.member_id, config.session_timeout, now.monotonic);
         }
 
         let new = StreamsGroup::default();
@@ -79,7 +75,7 @@ impl<W: PartitionWriter> GroupShard<W> {
             group.on_first_member(config, now.monotonic);
         }
         if request.member_epoch == JOIN_EPOCH {
-            group.renew_session(&request.member_id, config, now.monotonic);
+            group.renew_session(&request.member_id, config.session_timeout, now.monotonic);
             group.time_revocation(&request.member_id, now.monotonic);
         }
         group.on_heartbeat(request, &memory);
@@ -100,7 +96,8 @@ impl<W: PartitionWriter> GroupShard<W> {
         let epoch = group.decide_epoch(config, epoch_before);
         self.append_streams(group_id, Vec::from_iter(epoch), now)?;
 
-        if !self.streams_group_mut(group_id).begin_assignment(config, now.monotonic) {
+        let group = self.streams_group_mut(group_id);
+        if group.is_delayed(now.monotonic) || !group.begin_assignment(Some(config.assignment_interval), now.monotonic) {
             return Ok(());
         }
         let records = self.streams_group(group_id)?.decide_target(&self.config.member_memory, now)?;

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::{ShareGroup, member_bytes};
-use crate::group::consumer::{JOIN_EPOCH, LEAVE_EPOCH, distinct};
-use crate::record::{STRING_LEN_MAX, ShareAssignment, ShareMember, ShareRecord};
+use crate::group::assigned::{JOIN_EPOCH, LEAVE_EPOCH, check_request, is_blank};
+use crate::group::consumer::distinct;
+use crate::record::{ShareAssignment, ShareMember, ShareRecord};
 use crate::{Error, MemberMemory, ShareConfig};
 
 /// The longest member id, which is that of a UUID with hyphens.
@@ -32,7 +33,6 @@ pub struct ShareHeartbeat {
 impl ShareHeartbeat {
     /// Checks the request as far as that does not depend on the group. Errors: `InvalidHeartbeat`, `FieldTooLong`.
     pub(crate) fn check(&self) -> Result<(), Error> {
-        let is_blank = |text: &str| text.trim().is_empty();
         let has_topics = self.topics.as_ref().is_some_and(|topics| !topics.is_empty());
         let flaws = [
             (is_blank(&self.member_id), "the member id is empty"),
@@ -42,14 +42,8 @@ impl ShareHeartbeat {
             (self.member_epoch == JOIN_EPOCH && !has_topics, "a member that joins needs a subscription"),
             (self.member_epoch < LEAVE_EPOCH, "the member epoch is below -1"),
         ];
-        if let Some((_, flaw)) = flaws.into_iter().find(|(has_flaw, _)| *has_flaw) {
-            return Err(Error::InvalidHeartbeat { flaw });
-        }
         let ids = [&self.group_id, &self.client_id, &self.client_host].into_iter().chain(&self.rack_id);
-        if ids.chain(self.topics.iter().flatten()).any(|text| text.len() > STRING_LEN_MAX) {
-            return Err(Error::FieldTooLong { field: "a name in the heartbeat" });
-        }
-        Ok(())
+        check_request(&flaws, ids.chain(self.topics.iter().flatten()).map(String::len))
     }
 
     /// The member as it is after this request.
@@ -103,18 +97,15 @@ impl ShareGroup {
         let (member_id, epoch) = (request.member_id.as_str(), self.assignment_epoch());
         (self.current(member_id).epoch != epoch).then(|| {
             // The member keeps the epoch that it has named until a response reaches it, however many are lost.
-            let (previous_epoch, partitions) = (request.member_epoch, self.target(member_id).clone());
-            ShareRecord::Current(member_id.into(), Some(ShareAssignment { epoch, previous_epoch, partitions }))
+            let (previous_epoch, assigned) = (request.member_epoch, self.target(member_id).clone());
+            let next = ShareAssignment { epoch, previous_epoch, assigned, ..ShareAssignment::default() };
+            ShareRecord::Current(member_id.into(), Some(next))
         })
     }
 
     /// The records that remove members of the group. The epoch comes first, so that they may be appended in several batches.
-    pub(crate) fn decide_removal(&self, member_ids: &[Arc<str>]) -> Vec<ShareRecord> {
-        let tombstones = |member_id: &Arc<str>| {
-            let id = || member_id.clone();
-            [ShareRecord::Current(id(), None), ShareRecord::Target(id(), None), ShareRecord::Member(id(), None)]
-        };
+    pub(crate) fn decide_departure(&self, member_ids: &[Arc<str>]) -> Vec<ShareRecord> {
         let epoch = (!member_ids.is_empty()).then(|| ShareRecord::GroupEpoch(Some(self.next_epoch())));
-        epoch.into_iter().chain(member_ids.iter().flat_map(tombstones)).collect()
+        epoch.into_iter().chain(member_ids.iter().flat_map(Self::tombstones_of)).collect()
     }
 }

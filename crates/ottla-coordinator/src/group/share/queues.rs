@@ -39,17 +39,17 @@ pub enum QueueChange {
 impl ShareGroup {
     /// The topics that members may read.
     pub(crate) fn known_topics(&self) -> impl Iterator<Item = TopicId> {
-        self.recorded.topics.known.keys().copied()
+        self.own.topics.known.keys().copied()
     }
 
     /// The topics whose queues are being deleted.
     pub(crate) fn deleting_topics(&self) -> impl Iterator<Item = TopicId> {
-        self.recorded.topics.deleting.keys().copied()
+        self.own.topics.deleting.keys().copied()
     }
 
     /// True if the group may have queues in the topic.
     pub(crate) fn has_topic(&self, topic_id: TopicId) -> bool {
-        self.recorded.topics.known.contains_key(&topic_id) || self.recorded.topics.deleting.contains_key(&topic_id)
+        self.own.topics.known.contains_key(&topic_id) || self.own.topics.deleting.contains_key(&topic_id)
     }
 
     /// The record that makes those of `names` known that exist and are new to the group. Errors: `MemberMemoryFull`.
@@ -59,19 +59,19 @@ impl ShareGroup {
         topics: &dyn Topics,
         memory: &MemberMemory,
     ) -> Result<Option<ShareRecord>, Error> {
-        let mut next = self.recorded.topics.clone();
+        let mut next = self.own.topics.clone();
         for name in names {
             if let Some((topic_id, partition_count)) = topics.find(name).filter(|(id, _)| !self.has_topic(*id)) {
                 next.known.insert(topic_id, KnownTopic { name: name.into(), partition_count });
             }
         }
-        memory.check([topic_bytes(&next)], topic_bytes(&self.recorded.topics))?;
+        memory.check([topic_bytes(&next)], topic_bytes(&self.own.topics))?;
         Ok(self.record_of(next))
     }
 
     /// The record that begins to delete the queues in those of `topic_ids` that are known.
     pub(crate) fn decide_queue_deletion(&self, topic_ids: &[TopicId]) -> Option<ShareRecord> {
-        let mut next = self.recorded.topics.clone();
+        let mut next = self.own.topics.clone();
         for topic_id in topic_ids {
             next.deleting.extend(next.known.remove(topic_id).map(|topic| (*topic_id, topic.name)));
         }
@@ -83,7 +83,7 @@ impl ShareGroup {
         let count_of =
             |topic_id, name: &str| topics.find(name).filter(|(id, _)| *id == topic_id).map(|(_, count)| count);
         let deletion = |topic_id, count| QueueWork { topic_id, partitions: 0..count, change: QueueChange::Delete };
-        let QueueTopics { known, deleting } = &self.recorded.topics;
+        let QueueTopics { known, deleting } = &self.own.topics;
         let of_known = known.iter().filter_map(|(&topic_id, topic)| match count_of(topic_id, &topic.name) {
             Some(count) if count > topic.partition_count => {
                 Some(QueueWork { topic_id, partitions: topic.partition_count..count, change: QueueChange::Create })
@@ -97,7 +97,7 @@ impl ShareGroup {
 
     /// The record that the leaders have done some of the work of [`ShareGroup::queue_work`].
     pub(crate) fn decide_done(&self, done: &[QueueWork]) -> Option<ShareRecord> {
-        let mut next = self.recorded.topics.clone();
+        let mut next = self.own.topics.clone();
         for QueueWork { topic_id, partitions, change } in done {
             match change {
                 QueueChange::Create => {
@@ -114,7 +114,6 @@ impl ShareGroup {
 
     /// The record that replaces the group's topics, if `next` are others.
     fn record_of(&self, next: QueueTopics) -> Option<ShareRecord> {
-        (next != self.recorded.topics)
-            .then(|| ShareRecord::Topics(Some(next).filter(|it| *it != QueueTopics::default())))
+        (next != self.own.topics).then(|| ShareRecord::Topics(Some(next).filter(|it| *it != QueueTopics::default())))
     }
 }

@@ -2,27 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use ottla_base::{Instant, PartitionIndex, TopicId};
+use ottla_base::{PartitionIndex, TopicId};
 
 use super::{ShareGroup, assignor, partition_bytes};
 use crate::group::consumer::Hash;
 use crate::partitions::{PartitionId, Partitions};
-use crate::record::{GroupEpoch, ShareRecord, TargetEpoch};
+use crate::record::ShareRecord;
 use crate::{Error, MemberMemory, Now, ShareConfig, Topics};
 
 impl ShareGroup {
-    /// True if the subscriptions, the known topics or the metadata have changed since [`ShareGroup::on_topics_checked`].
-    pub(crate) fn are_topics_unchecked(&self, topics: &dyn Topics) -> bool {
-        self.checked_at != Some(topics.metadata_offset())
-    }
-
     /// The names of the topics that any member subscribes to.
     pub(crate) fn subscribed(&self) -> BTreeSet<&str> {
         self.recorded.members.values().flat_map(|member| member.topics.iter()).map(|name| &**name).collect()
     }
 
     /// The record that calls for a new assignment, if there are other partitions to assign or another way to do it. `epoch_before` is the
-    /// group epoch at the beginning of the operation, which raises it only once, as in Kafka.
+    /// group epoch at the beginning of the operation.
     pub(crate) fn decide_epoch(
         &self,
         topics: &dyn Topics,
@@ -35,30 +30,10 @@ impl ShareGroup {
             hash.add(&partition_count.to_be_bytes());
             hash.add(&[u8::from(config.has_priorities) | (u8::from(config.assigns_all_partitions) << 1)]);
         }
-        let is_raised = self.group_epoch().epoch != epoch_before;
-        let changed =
-            GroupEpoch { topics_hash: hash.0, ..if is_raised { self.group_epoch() } else { self.next_epoch() } };
-        (hash.0 != self.group_epoch().topics_hash).then_some(ShareRecord::GroupEpoch(Some(changed)))
+        self.decide_hash(hash.0, self.group_epoch().epoch != epoch_before)
     }
 
-    /// Notes that the record of [`ShareGroup::decide_epoch`] is applied.
-    pub(crate) fn on_topics_checked(&mut self, topics: &dyn Topics) {
-        self.checked_at = Some(topics.metadata_offset());
-    }
-
-    /// Returns true if a target assignment is to be computed now, and notes the attempt. Changes within one `share.assignment.interval.ms`
-    /// share an assignment, unless it `is_urgent`: a member that has just named its topics would idle until its next heartbeat.
-    pub(crate) fn begin_assignment(&mut self, is_urgent: bool, config: &ShareConfig, now: Instant) -> bool {
-        let is_time = is_urgent || self.assigned_at.is_none_or(|at| now >= at + config.assignment_interval);
-        let is_due = is_time && self.group_epoch().epoch != self.assignment_epoch();
-        if is_due {
-            self.assigned_at = Some(now);
-        }
-        is_due
-    }
-
-    /// The records of the target assignment for the group's epoch. The epoch comes last, so that they may be appended in several batches.
-    /// Errors: `MemberMemoryFull`.
+    /// The records of the target assignment for the group's epoch. Errors: `MemberMemoryFull`.
     pub(crate) fn decide_target(
         &self,
         topics: &dyn Topics,
@@ -70,11 +45,7 @@ impl ShareGroup {
         // Each target is going to be a member's current assignment too.
         let twice = |target| 2 * partition_bytes(target);
         memory.check(targets.iter().map(twice), self.recorded.targets.values().map(twice).sum())?;
-        let changed =
-            self.recorded.members.keys().zip(targets).filter(|(id, it)| self.recorded.targets.get(*id) != Some(it));
-        let records = changed.map(|(id, target)| ShareRecord::Target(id.clone(), Some(target)));
-        let epoch = TargetEpoch { epoch: self.group_epoch().epoch, timestamp: now.wall };
-        Ok(records.chain([ShareRecord::TargetEpoch(Some(epoch))]).collect())
+        Ok(self.target_records(self.recorded.members.keys().zip(targets), now.wall))
     }
 
     /// The target of each member, in the order of their ids. Members with one subscription share all its partitions. Otherwise each topic
@@ -103,7 +74,7 @@ impl ShareGroup {
     fn assignable(&self, topics: &dyn Topics) -> Vec<(&str, TopicId, i32)> {
         let known = |name| {
             let (topic_id, _) = topics.find(name)?;
-            Some((name, topic_id, self.recorded.topics.known.get(&topic_id)?.partition_count))
+            Some((name, topic_id, self.own.topics.known.get(&topic_id)?.partition_count))
         };
         self.subscribed().into_iter().filter_map(known).collect()
     }

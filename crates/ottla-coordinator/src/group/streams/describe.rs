@@ -1,4 +1,4 @@
-//! The views of a streams group that StreamsGroupDescribe and ListGroups return.
+//! The view of a streams group that StreamsGroupDescribe returns.
 
 use std::sync::Arc;
 
@@ -6,10 +6,7 @@ use super::layout::Layout;
 use super::{ChangelogOffsets, StreamsGroup, assignor};
 use crate::record::{StreamsMember, Topology, without_epochs};
 use crate::tasks::Tasks;
-use crate::{GroupState, ListedGroup, Topics};
-
-/// Kafka's name of the group type, and of the protocol type.
-const STREAMS: &str = "streams";
+use crate::{GroupState, Topics};
 
 /// A streams group and its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,36 +43,22 @@ pub struct DescribedStreamsMember {
 }
 
 impl StreamsGroup {
-    /// The group as ListGroups returns it.
-    pub(crate) fn list(&self, group_id: &Arc<str>) -> ListedGroup {
-        ListedGroup {
-            group_id: group_id.clone(),
-            group_type: STREAMS,
-            protocol_type: STREAMS.into(),
-            state: self.state(),
-        }
-    }
-
-    pub(crate) fn member_count(&self) -> usize {
-        self.recorded.members.len()
-    }
-
     /// The group as StreamsGroupDescribe returns it.
     pub(crate) fn describe(&self, topics: &dyn Topics) -> DescribedStreamsGroup {
         let member = |(member_id, member): (&Arc<str>, &Arc<StreamsMember>)| DescribedStreamsMember {
             member_id: member_id.clone(),
             member_epoch: self.current(member_id).epoch,
             member: member.clone(),
-            changelog_offsets: self.changelog_offsets.get(member_id).cloned().unwrap_or_default(),
+            changelog_offsets: self.own.changelog_offsets.get(member_id).cloned().unwrap_or_default(),
             assignment: without_epochs(&self.current(member_id).assigned),
             target: self.target(member_id).clone(),
         };
         DescribedStreamsGroup {
             state: self.state(),
             group_epoch: self.group_epoch().epoch,
-            assignment_epoch: self.assignment_epoch(),
+            assignment_epoch: self.described_assignment_epoch(),
             assignor: assignor::NAME,
-            topology: self.recorded.topology.as_deref().map(|topology| with_sizes(topology, topics)),
+            topology: self.own.topology.as_deref().map(|topology| with_sizes(topology, topics)),
             members: self.recorded.members.iter().map(member).collect(),
         }
     }

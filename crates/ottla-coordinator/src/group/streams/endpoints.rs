@@ -31,15 +31,15 @@ pub struct EndpointPartitions {
 impl StreamsGroup {
     /// The endpoints, which are computed once after each change.
     pub(super) fn endpoints(&mut self) -> Arc<Endpoints> {
-        let endpoints = self.endpoints.take().unwrap_or_else(|| {
+        let endpoints = self.own.endpoints.take().unwrap_or_else(|| {
             let entries = self.endpoint_entries();
             Arc::new(Endpoints { epoch: epoch_of(&entries), entries })
         });
-        self.endpoints.insert(endpoints).clone()
+        self.own.endpoints.insert(endpoints).clone()
     }
 
     fn endpoint_entries(&self) -> BTreeMap<Endpoint, EndpointPartitions> {
-        let subtopologies = self.recorded.topology.iter().flat_map(|topology| &topology.subtopologies);
+        let subtopologies = self.own.topology.iter().flat_map(|topology| &topology.subtopologies);
         let subtopologies = subtopologies.map(|subtopology| (&subtopology.id, subtopology)).collect_map();
         let size_of = |name: &str| self.layout().and_then(|layout| layout.sizes.get(name).copied()).unwrap_or(0);
 

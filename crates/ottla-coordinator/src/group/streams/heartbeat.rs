@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::{StreamsGroup, validation};
 use crate::Error;
-use crate::group::consumer::{JOIN_EPOCH, PAUSE_EPOCH};
-use crate::record::{Endpoint, STRING_LEN_MAX, StreamsMember, Topology};
+use crate::group::assigned::{JOIN_EPOCH, PAUSE_EPOCH, check_request, is_blank};
+use crate::record::{Endpoint, StreamsMember, Topology};
 use crate::tasks::{TaskOffsets, Tasks};
 
 /// A StreamsGroupHeartbeat request. A field that is `None` has not changed since the member's last one.
@@ -59,7 +59,6 @@ pub struct ChangelogOffsets {
 impl StreamsHeartbeat {
     /// Checks the request as far as that does not depend on the group. Errors: `InvalidHeartbeat`, `FieldTooLong`, `InvalidTopology`.
     pub(crate) fn check(&self) -> Result<(), Error> {
-        let is_blank = |text: &str| text.trim().is_empty();
         let joins = self.member_epoch == JOIN_EPOCH;
         let flaws = [
             (is_blank(&self.member_id), "the member id is empty"),
@@ -75,17 +74,12 @@ impl StreamsHeartbeat {
             ),
             (self.member_epoch < PAUSE_EPOCH, "the member epoch is below -2"),
         ];
-        if let Some((_, flaw)) = flaws.into_iter().find(|(has_flaw, _)| *has_flaw) {
-            return Err(Error::InvalidHeartbeat { flaw });
-        }
 
         let optional = [&self.instance_id, &self.rack_id, &self.process_id].into_iter().flatten();
         let tags = self.client_tags.iter().flatten().flat_map(|(name, value)| [name, value]);
         let texts = optional.chain(tags).chain(self.endpoint.as_ref().map(|endpoint| &endpoint.host));
         let lengths = texts.chain([&self.member_id, &self.client_id, &self.client_host]).map(|text| text.len());
-        if lengths.chain([self.group_id.len()]).any(|length| length > STRING_LEN_MAX) {
-            return Err(Error::FieldTooLong { field: "a name in the heartbeat" });
-        }
+        check_request(&flaws, lengths.chain([self.group_id.len()]))?;
 
         self.topology.as_deref().map_or(Ok(()), validation::check)
     }

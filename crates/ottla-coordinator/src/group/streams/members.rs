@@ -1,14 +1,13 @@
-//! The records by which the members of a streams group join, change and leave.
+//! The records by which the members of a streams group join and change.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ottla_base::{Instant, Timestamp};
+use ottla_base::Instant;
 
-use super::sizes::{self, Size as _, entry_bytes};
+use super::sizes::{Size as _, entry_bytes};
 use super::{ChangelogOffsets, StreamsGroup, StreamsHeartbeat};
-use crate::group::consumer::{JOIN_EPOCH, PAUSE_EPOCH};
-use crate::record::{CurrentTasks, HeldTasks, StreamsRecord, TargetEpoch, Topology};
+use crate::group::assigned::{JOIN_EPOCH, replace};
+use crate::record::{StreamsRecord, Topology};
 use crate::{Error, MemberMemory, StreamsConfig};
 
 /// The reason against a member whose topology is not the group's. Kafka does not update topologies yet either.
@@ -38,9 +37,9 @@ impl StreamsGroup {
         let replaced = known.map_or(0, |known| entry_bytes(member_id, known));
         memory.check([entry_bytes(member_id, &member) + topology.bytes()], replaced)?;
 
-        let mut records = Vec::from_iter(topology.map(|topology| StreamsRecord::Topology(Some(topology))));
+        let mut records = Vec::from_iter(topology.map(|topology| StreamsRecord::Topics(Some(topology))));
         if let Some(predecessor) = predecessor {
-            records.extend(tombstones(predecessor));
+            records.extend(Self::tombstones_of(predecessor));
             records.push(StreamsRecord::Target(member_id.clone(), Some(self.target(predecessor).clone())));
         } else if known.is_some() && request.member_epoch == JOIN_EPOCH {
             // A member that joins again has dropped all its tasks.
@@ -57,7 +56,7 @@ impl StreamsGroup {
 
     /// The request's topology, if the group has none yet. A member with an older one is admitted, and told so.
     fn new_topology(&self, request: &StreamsHeartbeat) -> Result<Option<Arc<Topology>>, Error> {
-        match (&self.recorded.topology, &request.topology) {
+        match (&self.own.topology, &request.topology) {
             (None, sent) => Ok(sent.clone()),
             (Some(own), Some(sent)) if sent.epoch >= own.epoch && sent != own => {
                 Err(Error::InvalidHeartbeat { flaw: OTHER_TOPOLOGY })
@@ -68,56 +67,28 @@ impl StreamsGroup {
 
     /// Begins a new life of a group that had no members.
     pub(crate) fn on_first_member(&mut self, config: &StreamsConfig, now: Instant) {
-        self.delayed_until = Some(now + config.initial_rebalance_delay);
+        self.own.delayed_until = Some(now + config.initial_rebalance_delay);
         self.assigned_at = None;
-        self.shutdown_by = None;
+        self.own.shutdown_by = None;
     }
 
     /// Keeps the parts of a member's heartbeat that are not recorded. Offsets are only hints, so they are dropped if memory is short.
     pub(crate) fn on_heartbeat(&mut self, request: &StreamsHeartbeat, memory: &MemberMemory) {
         let member_id = &request.member_id;
         if request.requests_shutdown {
-            self.shutdown_by.get_or_insert_with(|| member_id.clone());
+            self.own.shutdown_by.get_or_insert_with(|| member_id.clone());
         }
         if request.task_offsets.is_none() && request.task_end_offsets.is_none() {
             return;
         }
 
-        let known = self.changelog_offsets.get(member_id).cloned().unwrap_or_default();
+        let known = self.own.changelog_offsets.get(member_id).cloned().unwrap_or_default();
         let replaced = known.bytes();
         let reported = ChangelogOffsets {
             offsets: request.task_offsets.clone().unwrap_or(known.offsets),
             end_offsets: request.task_end_offsets.clone().unwrap_or(known.end_offsets),
         };
         let kept = memory.check([reported.bytes()], replaced).is_ok().then_some(reported);
-        sizes::replace(&mut self.bytes, &mut self.changelog_offsets, member_id.clone(), kept);
+        replace(&mut self.own.bytes, &mut self.own.changelog_offsets, member_id.clone(), kept, entry_bytes);
     }
-
-    /// The record of a static member that stops. It runs nothing any more, so the tasks that it was to give up are free.
-    pub(crate) fn decide_pause(&self, member_id: &Arc<str>) -> StreamsRecord {
-        let paused = CurrentTasks { epoch: PAUSE_EPOCH, revoking: HeldTasks::new(), ..self.current(member_id).clone() };
-        StreamsRecord::Current(member_id.clone(), Some(paused))
-    }
-
-    /// The records that remove members of the group. The epoch comes first, so that they may be appended in several batches.
-    pub(crate) fn decide_removal(&self, member_ids: &[Arc<str>], now: Timestamp) -> Vec<StreamsRecord> {
-        let member_ids = BTreeSet::from_iter(member_ids);
-        if member_ids.is_empty() {
-            return Vec::new();
-        }
-
-        let mut records = vec![StreamsRecord::GroupEpoch(Some(self.next_epoch()))];
-        if member_ids.len() == self.recorded.members.len() {
-            // The retention of the group's offsets counts from now.
-            records
-                .push(StreamsRecord::TargetEpoch(Some(TargetEpoch { epoch: self.assignment_epoch(), timestamp: now })));
-        }
-        records.extend(member_ids.into_iter().flat_map(tombstones));
-        records
-    }
-}
-
-fn tombstones(member_id: &Arc<str>) -> [StreamsRecord; 3] {
-    let id = || member_id.clone();
-    [StreamsRecord::Current(id(), None), StreamsRecord::Target(id(), None), StreamsRecord::Member(id(), None)]
 }

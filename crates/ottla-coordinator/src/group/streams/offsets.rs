@@ -33,17 +33,6 @@ impl StreamsGroup {
         if offsets.iter().all(is_held) { Ok(()) } else { self.check_epoch(member_id, epoch) }
     }
 
-    /// Checks that the group has the member, in this epoch. Errors: as [`StreamsGroup::check_commit`].
-    pub(crate) fn check_epoch(&self, member_id: &str, epoch: i32) -> Result<(), Error> {
-        if !self.recorded.members.contains_key(member_id) {
-            return Err(Error::UnknownMember);
-        }
-        match self.current(member_id).epoch {
-            current if current == epoch && epoch >= 0 => Ok(()),
-            current => Err(Error::StaleMemberEpoch { current }),
-        }
-    }
-
     /// The source and repartition topics, while the group has members.
     pub(crate) fn subscribed_topics(&self) -> BTreeSet<String> {
         let inputs = self.subtopologies().filter(|_| !self.is_empty()).flat_map(Subtopology::inputs);
@@ -51,6 +40,6 @@ impl StreamsGroup {
     }
 
     fn subtopologies(&self) -> impl Iterator<Item = &Subtopology> {
-        self.recorded.topology.iter().flat_map(|topology| &topology.subtopologies)
+        self.own.topology.iter().flat_map(|topology| &topology.subtopologies)
     }
 }

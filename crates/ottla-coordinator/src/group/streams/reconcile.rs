@@ -72,7 +72,7 @@ impl StreamsGroup {
     /// True if no other member keeps this one from running `task` in `role`. The threads of a process would share the task's directory.
     pub(super) fn is_free(&self, task: &Task, role: Role, member_id: &str) -> bool {
         let process_of = |member_id: &str| self.recorded.members.get(member_id).map(|member| &member.process_id);
-        let mut others = self.holders.get(task).into_iter().flatten().filter(|(holder, _)| ***holder != *member_id);
+        let mut others = self.own.holders.get(task).into_iter().flatten().filter(|(holder, _)| ***holder != *member_id);
         others.all(|(holder, held_as)| {
             (role, *held_as) != (Role::Active, Role::Active) && process_of(holder) != process_of(member_id)
         })

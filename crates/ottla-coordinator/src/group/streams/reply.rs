@@ -7,7 +7,7 @@ use ottla_base::Instant;
 
 use super::{Endpoints, StreamsGroup, StreamsHeartbeat};
 use crate::StreamsConfig;
-use crate::group::consumer::JOIN_EPOCH;
+use crate::group::assigned::JOIN_EPOCH;
 use crate::record::{CurrentTasks, InternalTopic, Progress, without_epochs};
 use crate::tasks::Tasks;
 
@@ -105,7 +105,7 @@ impl StreamsGroup {
         let mut statuses = Vec::new();
         let mut add = |code, detail| statuses.push(StreamsStatus { code, detail });
 
-        if let (Some(member), Some(topology)) = (self.recorded.members.get(member_id), &self.recorded.topology)
+        if let (Some(member), Some(topology)) = (self.recorded.members.get(member_id), &self.own.topology)
             && member.topology_epoch < topology.epoch
         {
             let (own, newest) = (member.topology_epoch, topology.epoch);
@@ -119,7 +119,7 @@ impl StreamsGroup {
         if let Some(obstacle) = self.layout().and_then(|layout| layout.obstacle.clone()) {
             add(obstacle.code, obstacle.detail);
         }
-        if let Some(member_id) = &self.shutdown_by {
+        if let Some(member_id) = &self.own.shutdown_by {
             let cause = "encountered a fatal error and requested a shutdown for the entire application";
             add(StatusCode::ShutdownApplication, format!("Streams group member {member_id} {cause}."));
         }

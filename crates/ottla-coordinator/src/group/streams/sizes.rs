@@ -1,6 +1,5 @@
 //! [`Size`]: the memory that the parts of a streams group take, with what is derived from them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::ChangelogOffsets;
@@ -23,16 +22,6 @@ const TOPOLOGY_BYTES_PER_BYTE: usize = 32;
 pub(super) trait Size {
     /// An estimate that is not too low.
     fn bytes(&self) -> usize;
-}
-
-/// Puts `value` into `map`, or removes the entry, and keeps `bytes` up to date.
-pub(super) fn replace<T: Size>(bytes: &mut usize, map: &mut BTreeMap<Arc<str>, T>, key: Arc<str>, value: Option<T>) {
-    let entry_bytes = |value: Option<&T>| value.map_or(0, |value| entry_bytes(&key, value));
-    *bytes = *bytes + entry_bytes(value.as_ref()) - entry_bytes(map.get(&key));
-    match value {
-        Some(value) => map.insert(key, value),
-        None => map.remove(&key),
-    };
 }
 
 /// The memory of `value` in a map by member id.

@@ -107,5 +107,5 @@ fn members_get_the_partitions_of_their_racks_from_the_assignor_that_most_prefer(
     }
     let described = world.describe();
     let targets: Vec<_> = described.members.iter().map(|member| member.target[0].indexes.clone()).collect();
-    assert_eq!((described.assignor, targets), (Assignor::Range, vec![vec![1, 3], vec![0, 2]]));
+    assert_eq!((described.assignor, targets), (Assignor::Range.name(), vec![vec![1, 3], vec![0, 2]]));
 }

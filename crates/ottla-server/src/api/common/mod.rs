@@ -1,5 +1,6 @@
 //! The parts that handlers of several subjects share.
 
+pub(crate) mod assigned_groups;
 pub(crate) mod by_partition;
 pub(crate) mod by_topic;
 pub(crate) mod client_view;

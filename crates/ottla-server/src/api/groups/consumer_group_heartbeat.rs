@@ -18,6 +18,7 @@ use ottla_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeart
 use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
+use crate::api::common::assigned_groups::{check_protocol, check_subscribed};
 use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
@@ -62,22 +63,12 @@ pub(crate) fn may_describe(broker: &Broker, rights: &Rights) -> impl Fn(&str) ->
     }
 }
 
-/// Checks that the cluster has consumer groups. It has none while it may have nodes that cannot load their records.
-pub(crate) fn check_served(broker: &Broker) -> Result<(), Failure> {
-    let reason = if broker.image().feature_level(GROUP_FEATURE) < 1 {
-        "the feature group.version is not at level 1"
-    } else if !broker.settings().groups.group_coordinator_rebalance_protocols.iter().any(|it| it == "consumer") {
-        "group.coordinator.rebalance.protocols lacks it"
-    } else {
-        return Ok(());
-    };
-    Err(Failure::new(ErrorCode::UnsupportedVersion, format!("the consumer protocol is disabled: {reason}")))
+pub(super) fn check_served(broker: &Broker) -> Result<(), Failure> {
+    check_protocol(broker, "consumer", GROUP_FEATURE, "the feature group.version is not at level 1")
 }
 
 fn check_subscription(call: &Call<'_>, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Failure> {
-    for topic in request.subscribed_topic_names.iter().flatten() {
-        call.rights.check(AclOperation::Describe, Resource::topic(topic))?;
-    }
+    check_subscribed(&call.rights, request.subscribed_topic_names.as_deref())?;
     match request.subscribed_topic_regex.as_deref().filter(|expression| !expression.is_empty()) {
         Some(expression) if expression.len() > EXPRESSION_LEN_MAX || compile_expression(expression).is_none() => {
             let message = "the regular expression is not in RE2's syntax, or too large";

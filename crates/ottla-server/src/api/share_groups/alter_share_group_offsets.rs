@@ -25,8 +25,8 @@ use ottla_protocol::queue::{QueueAction, QueueCommand};
 use ottla_protocol::{ErrorCode, tags};
 use ottla_security::acl::{Resource, Rights};
 
-use super::refusals::result_of;
 use crate::api::access::Access;
+use crate::api::common::assigned_groups::result_of;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
 pub(crate) struct AlterShareGroupOffsets;
@@ -83,7 +83,7 @@ fn handle(
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         let _memory = memory;
-        match result_of(&group_id, query.acknowledged().await) {
+        match result_of("share", &group_id, query.acknowledged().await) {
             Ok(()) => plan.carry_out(&broker, &group_id, attempts).await,
             Err(failure) => {
                 attempts

@@ -17,8 +17,8 @@ use ottla_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupO
 use ottla_security::acl::Resource;
 use ottla_security::audit::Change;
 
-use super::refusals::result_of;
 use crate::api::access::Access;
+use crate::api::common::assigned_groups::result_of;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
 pub(crate) struct DeleteShareGroupOffsets;
@@ -65,7 +65,7 @@ fn handle(
     Outcome::later(async move {
         let _memory = memory;
         let deleted = async {
-            let topic_ids = result_of(&group_id, query.acknowledged().await)?;
+            let topic_ids = result_of("share", &group_id, query.acknowledged().await)?;
             queues_deleted(&broker.share_groups, &group_id, &topic_ids).await?;
             Ok(topic_ids)
         };

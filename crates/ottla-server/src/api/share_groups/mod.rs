@@ -3,6 +3,5 @@
 pub(crate) mod alter_share_group_offsets;
 pub(crate) mod delete_share_group_offsets;
 pub(crate) mod describe_share_group_offsets;
-mod refusals;
 pub(crate) mod share_group_describe;
 pub(crate) mod share_group_heartbeat;

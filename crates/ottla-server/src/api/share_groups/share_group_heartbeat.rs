@@ -11,9 +11,9 @@ use ottla_coordinator::{ConsumerReply, Partitions, ShareHeartbeat, by_topic};
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use ottla_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
-use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
+use crate::api::common::assigned_groups::check_subscribed;
 use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
@@ -36,9 +36,9 @@ fn handle(
     call: Call<'_>,
     request: ShareGroupHeartbeatRequest,
 ) -> Outcome<ShareGroupHeartbeatResponse> {
-    if let Err(failure) =
-        check_group(&broker.image(), &request.group_id).and_then(|()| check_subscription(&call, &request))
-    {
+    let served = check_group(&broker.image(), &request.group_id);
+    let topics = request.subscribed_topic_names.as_deref();
+    if let Err(failure) = served.and_then(|()| check_subscribed(&call.rights, topics)) {
         return Outcome::Done(refusal(failure));
     }
     let beat = ShareHeartbeat {
@@ -52,13 +52,6 @@ fn handle(
     };
     let query = broker.query_group(&beat.group_id, |shard, now| shard.share_heartbeat(&beat, now));
     respond(query, |reply| reply.map_or_else(refusal, response))
-}
-
-fn check_subscription(call: &Call<'_>, request: &ShareGroupHeartbeatRequest) -> Result<(), Failure> {
-    for topic in request.subscribed_topic_names.iter().flatten() {
-        call.rights.check(AclOperation::Describe, Resource::topic(topic))?;
-    }
-    Ok(())
 }
 
 fn response(reply: ConsumerReply) -> ShareGroupHeartbeatResponse {

@@ -5,14 +5,12 @@
 
 use std::sync::Arc;
 
-use ottla_broker::coordinators::Query;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::{
-    DescribedStreamsGroup, DescribedStreamsMember, Error, InternalTopic, Role, TaskOffsets, Tasks, by_subtopology,
+    DescribedStreamsGroup, DescribedStreamsMember, InternalTopic, Role, TaskOffsets, Tasks, by_subtopology,
 };
 use ottla_metadata::AclOperation;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::streams_group_describe_response::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
 };
@@ -21,6 +19,7 @@ use ottla_security::acl::{Resource, Rights};
 
 use super::streams_group_heartbeat::check_served;
 use crate::api::access::Access;
+use crate::api::common::assigned_groups::{query_each, result_of};
 use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
@@ -43,32 +42,22 @@ fn handle(
 ) -> Outcome<StreamsGroupDescribeResponse> {
     let (rights, with_operations) = (call.rights, request.include_authorized_operations);
     let description_status = if request.include_topology_description { NOT_STORED } else { 0 };
-    let group_ids = wire::distinct(request.group_ids.iter().map(|group_id| group_id.to_string()));
-
-    let served = check_served(broker).map_err(|failure| failure.code);
-    let allowed =
-        |group_id: &str| served.and_then(|()| rights.check(AclOperation::Describe, Resource::group(group_id)));
-    let query = |group_id: &String| match allowed(group_id) {
-        Ok(()) if group_id.is_empty() => Query::rejected(ErrorCode::InvalidGroupId),
-        Ok(()) => broker.query_group(group_id, |shard, _| shard.describe_streams_group(group_id)),
-        Err(code) => Query::rejected(code),
-    };
-    let queries = group_ids.iter().map(query).collect();
-
+    let query = |group_id: &str| broker.query_group(group_id, |shard, _| shard.describe_streams_group(group_id));
+    let (group_ids, queries) = query_each(&request.group_ids, &rights, |_| check_served(broker), query);
     respond_to_all(queries, move |replies| {
         let groups = group_ids.into_iter().zip(replies).map(|(group_id, reply)| {
-            let described = match reply {
-                Ok(Ok(group)) => described(group, &rights).map(|group| match with_operations {
-                    true => group.with_authorized_operations(rights.operations(Resource::group(&group_id))),
-                    false => group,
-                }),
-                // The messages are Kafka's.
-                Ok(Err(Error::GroupNotFound)) => Err(not_found(format!("Group {group_id} not found."))),
-                Ok(Err(_)) => Err(not_found(format!("Group {group_id} is not a streams group."))),
-                Err(code) => Err(code.into()),
+            let group = result_of("streams", &group_id, reply).and_then(|group| described(group, &rights));
+            let group = group.map(|group| group.with_topology_description_status(description_status));
+            let group = match group {
+                Ok(group) if with_operations => {
+                    group.with_authorized_operations(rights.operations(Resource::group(&group_id)))
+                }
+                Ok(group) => group,
+                Err(Failure { code, message, .. }) => {
+                    DescribedGroup::default().with_error_code(code.code()).with_error_message(message.map(wire::text))
+                }
             };
-            let described = described.map(|group| group.with_topology_description_status(description_status));
-            described.unwrap_or_else(rejected).with_group_id(GroupId(wire::text(group_id)))
+            group.with_group_id(GroupId(wire::text(group_id)))
         });
         StreamsGroupDescribeResponse::default().with_groups(groups.collect())
     })
@@ -88,8 +77,7 @@ fn described(group: DescribedStreamsGroup, rights: &Rights) -> Result<DescribedG
     Ok(DescribedGroup::default()
         .with_group_state(wire::text(group.state))
         .with_group_epoch(group.group_epoch)
-        // An empty group has nothing to assign, so its assignment is up to date.
-        .with_assignment_epoch(if group.members.is_empty() { group.group_epoch } else { group.assignment_epoch })
+        .with_assignment_epoch(group.assignment_epoch)
         .with_assignor_name(Some(wire::text(group.assignor)))
         .with_topology(topology)
         .with_members(group.members.iter().map(member).collect()))
@@ -150,12 +138,4 @@ fn pairs(pairs: &[(Arc<str>, Arc<str>)]) -> Vec<KeyValue> {
         .iter()
         .map(|(key, value)| KeyValue::default().with_key(wire::text(key)).with_value(wire::text(value)))
         .collect()
-}
-
-fn not_found(message: String) -> Failure {
-    Failure::new(ErrorCode::GroupIdNotFound, message)
-}
-
-fn rejected(failure: Failure) -> DescribedGroup {
-    DescribedGroup::default().with_error_code(failure.code.code()).with_error_message(failure.message.map(wire::text))
 }

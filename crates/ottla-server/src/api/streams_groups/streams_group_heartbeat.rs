@@ -17,6 +17,7 @@ use ottla_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbe
 
 use super::{internal_topics, request};
 use crate::api::access::Access;
+use crate::api::common::assigned_groups::check_protocol;
 use crate::api::common::mutations::Mutations;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
@@ -69,16 +70,8 @@ fn handle(
     })
 }
 
-/// Checks that the cluster has streams groups. It has none while it may have nodes that cannot load their records.
 pub(super) fn check_served(broker: &Broker) -> Result<(), Failure> {
-    let reason = if broker.image().feature_level(STREAMS_FEATURE) < 1 {
-        "run `ottla cluster upgrade`"
-    } else if !broker.settings().groups.group_coordinator_rebalance_protocols.iter().any(|it| it == "streams") {
-        "group.coordinator.rebalance.protocols lacks it"
-    } else {
-        return Ok(());
-    };
-    Err(Failure::new(ErrorCode::UnsupportedVersion, format!("the streams protocol is disabled: {reason}")))
+    check_protocol(broker, "streams", STREAMS_FEATURE, "run `ottla cluster upgrade`")
 }
 
 fn other_type(group_id: &str) -> Failure {

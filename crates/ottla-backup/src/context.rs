@@ -13,7 +13,7 @@ use ottla_broker::{
     Authorization, BrokerConfig, ClusterView, ControllerChannel, InterBroker, LogDirs, Partitions, TopicCreator,
 };
 use ottla_metadata::{AlterBackup, Image, Topic};
-use ottla_net::{Task, TaskScope, offload, timer};
+use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::TopicSettings;
 use ottla_storage::LogConfig;
 use parking_lot::Mutex;
@@ -186,8 +186,8 @@ impl Context {
         T: Send + 'static,
         F: Future<Output = Result<T>> + Send + 'static,
     {
-        let task = Task::spawn(&self.parts.scope, work);
-        async { task.join().await.unwrap_or_else(|| Err(Error::stopping())) }
+        let task = self.parts.scope.spawn_owned(work);
+        async { task.await.unwrap_or_else(|_| Err(Error::stopping())) }
     }
 
     pub(crate) async fn on_worker<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ottla_base::{TopicId, Uuid};
 use ottla_broker::BackupService;
-use ottla_net::{ConnectionInfo, Task, timer};
+use ottla_net::{ConnectionInfo, timer};
 use ottla_replica::RemoteLogs;
 
 use crate::context::{Context, Parts};
@@ -131,7 +131,7 @@ async fn follow_metadata(context: Arc<Context>) {
 
         running.retain(|duty, _| duties.contains_key(duty));
         for (duty, work) in duties {
-            running.entry(duty).or_insert_with(|| Task::spawn(&context.parts.scope, work));
+            running.entry(duty).or_insert_with(|| context.parts.scope.spawn_owned(work));
         }
         if !images.changed().await {
             return;

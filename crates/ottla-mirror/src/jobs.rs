@@ -83,12 +83,12 @@ fn start(context: &Arc<Context>, image: &Image, job: Job) -> Task<()> {
     let scope = &context.scope;
     let mirror = |mirror_id| image.mirror_by_id(mirror_id).expect("the job is one of this image").clone();
     match job {
-        Job::EndPartitions => Task::spawn(scope, copy::promote_partitions(context.clone())),
-        Job::Copy(mirror_id) => Task::spawn(scope, copy::run(context.clone(), mirror(mirror_id))),
-        Job::State(mirror_id) => Task::spawn(scope, state::run(context.clone(), mirror(mirror_id))),
-        Job::Topics(mirror_id) => Task::spawn(scope, topics::run(context.clone(), mirror_id)),
-        Job::Groups(mirror_id) => Task::spawn(scope, groups::run(context.clone(), mirror_id)),
-        Job::Ending(mirror_id) => Task::spawn(scope, ending::watch(context.clone(), mirror_id)),
+        Job::EndPartitions => scope.spawn_owned(copy::promote_partitions(context.clone())),
+        Job::Copy(mirror_id) => scope.spawn_owned(copy::run(context.clone(), mirror(mirror_id))),
+        Job::State(mirror_id) => scope.spawn_owned(state::run(context.clone(), mirror(mirror_id))),
+        Job::Topics(mirror_id) => scope.spawn_owned(topics::run(context.clone(), mirror_id)),
+        Job::Groups(mirror_id) => scope.spawn_owned(groups::run(context.clone(), mirror_id)),
+        Job::Ending(mirror_id) => scope.spawn_owned(ending::watch(context.clone(), mirror_id)),
     }
 }
 

@@ -13,7 +13,7 @@ use ottla_broker::{
     Authorization, BackupService, BrokerConfig, ClusterView, ControllerChannel, Forwarder, Hook, MirrorService,
     Partitions,
 };
-use ottla_net::{ConnectionInfo, Task, TaskScope, timer};
+use ottla_net::{ConnectionInfo, TaskScope, timer};
 use ottla_security::audit::Actor;
 use ottla_security::sasl::Seams;
 use ottla_settings::{ConfigurationReader, MirrorSource};
@@ -125,8 +125,8 @@ impl Mirrors {
         }
         let context = self.context().map_err(CallError::Unavailable)?;
         let served = calls::serve(context.clone(), authorization.audit().clone(), Actor::of(connection), call);
-        let reply = Task::spawn(&context.scope, async move { calls::encode(&served.await) }).join().await;
-        reply.ok_or_else(|| CallError::Unavailable("the broker is shutting down".to_owned()))
+        let reply = context.scope.spawn_owned(async move { calls::encode(&served.await) }).await;
+        reply.map_err(|_| CallError::Unavailable("the broker is shutting down".to_owned()))
     }
 }
 

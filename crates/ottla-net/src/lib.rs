@@ -22,7 +22,6 @@ mod limits;
 mod listener_policy;
 mod offload;
 mod outbox;
-mod owned_task;
 mod raw;
 mod rejections;
 mod replies;
@@ -44,7 +43,6 @@ pub use frame::{FrameDecoder, FrameError, FrameHead, FrameSizes};
 pub use limits::{ExemptListener, Limits, MemoryPermit, PreAuthLimits, RequestMemory, TRANSFER_BYTES_PER_SECOND_MIN};
 pub use listener_policy::{Handshake, ListenerPolicy};
 pub use offload::{offload, offload_abandonable};
-pub use owned_task::Task;
 pub use raw::{RawConnection, RawService};
 pub use rejections::ClientName;
 pub use reply_sender::PIECE_BYTES;
@@ -52,3 +50,4 @@ pub use service::{
     Authenticated, ConnectionId, ConnectionInfo, Forwarded, Frame, Reply, Service, ServiceOutcome, Session,
 };
 pub use tasks::TaskScope;
+pub use tokio_util::task::AbortOnDropHandle as Task;

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::Sleep;
 
-use crate::timer;
+use crate::{Task, timer};
 
 tokio::task_local! {
     static CURRENT: TaskScope;
@@ -97,6 +97,11 @@ impl TaskScope {
         F: Future<Output: Send> + Send + 'static,
     {
         self.spawn_on(&self.inner.runtime, future)
+    }
+
+    /// Starts a task that is also aborted when the result is dropped.
+    pub fn spawn_owned<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> Task<T> {
+        Task::new(self.spawn(future))
     }
 
     /// Starts a task of this scope on `runtime`.

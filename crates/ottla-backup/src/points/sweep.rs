@@ -74,7 +74,7 @@ impl Sweeper {
     pub(super) fn start(&mut self, context: &Arc<Context>, root: Root, mandate: Mandate) {
         let oldest = root.catalog.oldest;
         let owned = context.clone();
-        let task = Task::spawn(&context.parts.scope, async move {
+        let task = context.parts.scope.spawn_owned(async move {
             record(&owned, sweep(&owned, &root, mandate).await);
         });
         self.last = Some(Sweep { began_at: timer::now(), oldest, task });

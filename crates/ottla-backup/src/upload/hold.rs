@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{Lane, Uuid};
-use ottla_net::{Task, offload, timer};
+use ottla_net::{offload, timer};
 use ottla_replica::{Cut, Hold, Partition};
 
 use super::source::Source;
@@ -41,7 +41,7 @@ pub(crate) async fn hold(context: &Arc<Context>, cut_id: Uuid, hold_max: Duratio
     cuts.extend(timer::timeout(hold_max, join_all(locked)).await.map_err(|_| timed_out())?.into_iter().flatten());
 
     let owned = context.clone();
-    let _expiry = Task::spawn(&context.parts.scope, async move {
+    let _expiry = context.parts.scope.spawn_owned(async move {
         timer::sleep(UNUSED_MAX).await;
         drop(take_sources(&owned, cut_id));
     });

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::Offset;
-use ottla_net::{Task, timer};
+use ottla_net::timer;
 
 use self::copy::Copier;
 pub(crate) use self::evicted::evicted_part;
@@ -78,7 +78,7 @@ pub(crate) async fn run(context: Arc<Context>, order: Order) -> Result<Report> {
     (report.packs, report.sample) = writer.finish().await?;
     context.leader.lock().is_hurried = false;
 
-    let wait = Task::spawn(&context.parts.scope, async move {
+    let wait = context.parts.scope.spawn_owned(async move {
         timer::sleep(COMPACTION_WAIT_MAX).await;
         drop(pins);
     });

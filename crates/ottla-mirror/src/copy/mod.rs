@@ -41,7 +41,6 @@ use futures_util::{FutureExt, StreamExt};
 use ottla_admin::mirrors::Problem;
 use ottla_base::{PartitionIndex, TopicId};
 use ottla_metadata::{Image, Mirror, TopicState};
-use ottla_net::Task;
 use ottla_net::timer::{self, Instant};
 use ottla_replica::Partition;
 
@@ -85,9 +84,9 @@ pub(crate) async fn run(context: Arc<Context>, mirror: Arc<Mirror>) {
     };
     context.health.set_problems(mirror.mirror_id, Subject::Records, Vec::new());
 
-    let _policies = Task::spawn(&context.scope, confirm_policies(context.clone(), mirror.clone()));
+    let _policies = context.scope.spawn_owned(confirm_policies(context.clone(), mirror.clone()));
     let link = Arc::new(Link::new(context, mirror, source));
-    let _checks = Task::spawn(&link.context.scope, first_copy::check_all(link.clone()));
+    let _checks = link.context.scope.spawn_owned(first_copy::check_all(link.clone()));
     Copier::new(link).run().await;
 }
 

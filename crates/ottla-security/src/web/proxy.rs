@@ -13,20 +13,28 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 const HEAD_BYTES_MAX: usize = 8192;
 
 /// The rules that say which URLs have a proxy.
-pub(crate) struct Proxies(Matcher);
+pub(crate) struct Proxies {
+    matcher: Matcher,
+    /// The name of the list of hosts that have none.
+    exemptions: &'static str,
+}
 
 /// One proxy.
+#[derive(Clone)]
 pub(crate) struct Proxy {
     pub(super) endpoint: Endpoint,
     /// The value of `Proxy-Authorization`, if the proxy's URL has a user.
     pub(super) authorization: Option<HeaderValue>,
+    pub(super) exemptions: &'static str,
 }
 
 impl Proxies {
     /// The proxies of Java's options in `KAFKA_OPTS`, or else those of `https_proxy`, `http_proxy` and `no_proxy`.
     pub(super) fn of_process() -> Proxies {
-        Proxies::of_jvm(&std::env::var("KAFKA_OPTS").unwrap_or_default())
-            .unwrap_or_else(|| Proxies(Matcher::from_env()))
+        // A developer's proxy is not on the simulated network.
+        let matcher = if cfg!(test) { Matcher::builder().build_lossy() } else { Matcher::from_env() };
+        let of_jvm = Proxies::of_jvm(&std::env::var("KAFKA_OPTS").unwrap_or_default());
+        of_jvm.unwrap_or(Proxies { matcher, exemptions: "no_proxy" })
     }
 
     /// `None` if the `options` of a JVM name no proxy.
@@ -43,18 +51,19 @@ impl Proxies {
         let (http, https) = (url("http", "80"), url("https", "443"));
         http.as_ref().or(https.as_ref())?;
         let exempt = property("http.nonProxyHosts").unwrap_or_default().replace("*.", ".").replace('|', ",");
-        Some(Proxies(
-            Matcher::builder().http(http.unwrap_or_default()).https(https.unwrap_or_default()).no(exempt).build_lossy(),
-        ))
+        let builder = Matcher::builder().http(http.unwrap_or_default()).https(https.unwrap_or_default());
+        Some(Proxies { matcher: builder.no(exempt).build_lossy(), exemptions: "http.nonProxyHosts" })
     }
 
     /// The proxy for `uri`, whose server is `host`. As in Java, this machine has none. Proxies that speak TLS or SOCKS do not count.
     pub(crate) fn find(&self, uri: &Uri, host: &str) -> Option<Proxy> {
         let is_local =
             host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
-        let found = self.0.intercept(uri).filter(|found| !is_local && found.uri().scheme_str() == Some("http"))?;
+        let found =
+            self.matcher.intercept(uri).filter(|found| !is_local && found.uri().scheme_str() == Some("http"))?;
         let (host, port) = (found.uri().host()?.trim_matches(['[', ']']), found.uri().port_u16().unwrap_or(80));
-        Some(Proxy { endpoint: Endpoint::new(host, port), authorization: found.basic_auth().cloned() })
+        let authorization = found.basic_auth().cloned();
+        Some(Proxy { endpoint: Endpoint::new(host, port), authorization, exemptions: self.exemptions })
     }
 }
 

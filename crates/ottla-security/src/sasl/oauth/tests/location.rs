@@ -146,12 +146,14 @@ async fn a_proxy_gets_the_url_of_http_and_a_tunnel_for_https_but_never_a_secret(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_provider_is_asked_directly_if_the_proxy_fails() {
+async fn the_failure_of_a_proxy_names_the_way_around_it() {
     let world = World::new();
-    let (read, requests) = world.read("https://idp/keys", "-Dhttps.proxyPort=1", None).await;
-    assert!(read == "keys" && requests == ["443 GET /keys"], "{read} after {requests:?}");
+    let (error, requests) = world.read("https://idp/keys", "-Dhttps.proxyPort=1", None).await;
+    assert!(error.starts_with("through the proxy idp:1 ") && requests.is_empty(), "{error} after {requests:?}");
+
     let (error, _) = world.read("https://idp:1/keys", PROXY, None).await;
-    assert!(error.starts_with("through the proxy idp:3128: the response to CONNECT is 403; without it: "), "{error}");
+    let route = "through the proxy idp:3128 (the host is not in http.nonProxyHosts)";
+    assert_eq!(error, format!("{route}: the response to CONNECT is 403"));
 }
 
 #[test]

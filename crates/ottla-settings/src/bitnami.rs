@@ -118,7 +118,9 @@ impl Translation<'_, '_> {
         let (RawValue { text, origin }, unresolved) = file.or_else(|| self.variables.remove(variable))?;
         let text = match unresolved {
             Some(why) => Err(format!("a placeholder cannot be resolved: {why}")),
-            None if is_file => self.files.text(Path::new(&text)).map(|text| text.trim_end_matches(['\r', '\n']).into()),
+            None if is_file => {
+                self.files.value(Path::new(&text)).map(|text| text.trim_end_matches(['\r', '\n']).into())
+            }
             None if variable.contains("PASSWORD") => Ok(text),
             None => Ok(unquoted(&text).unwrap_or(&text).trim().to_owned()),
         };

@@ -558,14 +558,14 @@ mod tests {
     }
 
     #[test]
-    fn a_value_in_an_old_encoding_is_read_with_a_warning() {
-        let file = PropertiesFile { name: "a", content: b"# gr\xfcn\nlog.dirs=/srv/\\\n  gr\xfcn\nnum.partitions=2" };
-        let examination = Examination::new(Some(file), [], &[]);
+    fn another_encoding_is_harmless_in_a_comment_and_an_error_in_a_value() {
+        let errors = |content: &[u8]| Examination::new(Some(PropertiesFile { name: "a", content }), [], &[]).errors;
+
+        assert!(errors(b"# gr\xfcn\nnum.partitions=2").is_empty());
         assert_eq!(
-            texts(&examination.warnings),
-            ["a:2: log.dirs has bytes that are not UTF-8, and are read as Windows-1252"]
+            texts(&errors(b"# gr\xfcn\nlog.dirs=/srv/\\\n  gr\xfcn\nnum.partitions=2")),
+            ["a:2: a value has bytes that are not UTF-8: save the file as UTF-8"]
         );
-        assert_eq!(examination.changes()[0].value.as_deref(), Some("/srv/grün"));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::text::decode_text;
+use crate::text::{check_encoding, decode_text};
 
 /// The files of config providers, and those that the variables of Bitnami's image name.
 pub trait Files {
@@ -15,10 +15,17 @@ pub trait Files {
 }
 
 impl dyn Files + '_ {
-    /// The text of a file in any encoding that editors write. The error names the file, and nothing of its content.
+    /// The text of a file. The error names the file, and nothing of its content.
     pub(crate) fn text(&self, path: &Path) -> Result<String, String> {
         let content = self.read(path).map_err(|error| format!("{}: {error}", path.display()))?;
         decode_text(&content).ok_or_else(|| format!("{} is not a text file", path.display()))
+    }
+
+    /// The text of a file that is one value, such as a password.
+    pub(crate) fn value(&self, path: &Path) -> Result<String, String> {
+        let text = self.text(path)?;
+        check_encoding(&text).map_err(|what| format!("{}: {what}", path.display()))?;
+        Ok(text)
     }
 
     pub(crate) fn exists(&self, path: impl AsRef<Path>) -> bool {

@@ -126,7 +126,7 @@ pub use table::streams_groups::StreamsGroups;
 pub use table::topic::TopicSettings;
 pub use table::topics::Topics;
 pub use table::transactions::Transactions;
-pub use text::decode_text;
+pub use text::{check_encoding, decode_text};
 pub use typed::{
     CleanupPolicy, CompressionType, ControllerAddress, Endpoint, HttpEndpoint, Password, ProcessRoles,
     SecurityProtocol, TimestampType, parse_server,

@@ -2,30 +2,35 @@
 //!
 //! Comments begin with `#` or `!`; key and value are separated by `=`, `:` or blanks; a backslash at the end of a line
 //! continues it; `\t`, `\n`, `\r`, `\f` and `\uHHHH` are escapes, and a backslash before any other character is dropped.
-//! This module does not know which settings exist, nor in which encoding the text was.
+//! This module does not know which settings exist.
 
 use std::iter::Peekable;
 use std::str::Chars;
+
+use crate::text::check_encoding;
+
+const MALFORMED_ESCAPE: &str =
+    "\\u is not followed by four hexadecimal digits; a backslash in a value is written twice";
 
 /// One key with its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Property {
     /// The line on which the property begins, counted from 1.
     pub line: usize,
-    /// The line on which the property ends: another than `line` if a backslash continues it.
-    pub last_line: usize,
     /// The key, escapes resolved.
     pub key: String,
     /// The value, escapes resolved; blanks at its end are kept, as Java keeps them.
     pub value: String,
 }
 
-/// A malformed `\uHHHH`, the only thing that Java refuses too.
+/// A malformed `\uHHHH`, which Java refuses too, or a property in another encoding.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: \\u is not followed by four hexadecimal digits")]
+#[error("line {line}: {what}")]
 pub struct SyntaxError {
     /// The line on which the property begins, counted from 1.
     pub line: usize,
+    /// The defect.
+    pub what: &'static str,
 }
 
 /// Parses `text` into its properties, in order. A key may occur more than once; the last occurrence is the one that counts.
@@ -38,20 +43,15 @@ pub fn parse_properties(text: &str) -> Result<Vec<Property>, SyntaxError> {
             continue;
         }
         let mut logical = line.to_owned();
-        let mut last_index = index;
         while ends_with_open_backslash(&logical) {
             logical.pop();
-            match lines.next() {
-                Some((index, next)) => {
-                    last_index = index;
-                    logical.push_str(next.trim_start_matches(is_blank));
-                }
-                None => break,
-            }
+            let Some((_, next)) = lines.next() else { break };
+            logical.push_str(next.trim_start_matches(is_blank));
         }
         let line = index + 1;
-        let (key, value) = split(&logical).ok_or(SyntaxError { line })?;
-        properties.push(Property { line, last_line: last_index + 1, key, value });
+        check_encoding(&logical).map_err(|what| SyntaxError { line, what })?;
+        let (key, value) = split(&logical).ok_or(SyntaxError { line, what: MALFORMED_ESCAPE })?;
+        properties.push(Property { line, key, value });
     }
     Ok(properties)
 }
@@ -155,8 +155,8 @@ mod tests {
         check("a=\\t\\n\\r\\f\\\\\\z\\u0041", &[(1, "a", "\t\n\r\x0c\\zA")]);
         check("a=\\uD83D\\uDE00", &[(1, "a", "\u{1F600}")]);
         check("k\\u00e9y=ü", &[(1, "kéy", "ü")]);
-        assert_eq!(parse_properties("a=1\nb=\\u12g4"), Err(SyntaxError { line: 2 }));
-        assert_eq!(parse_properties("b=\\u12"), Err(SyntaxError { line: 1 }));
+        assert_eq!(parse_properties("a=1\nb=\\u12g4"), Err(SyntaxError { line: 2, what: MALFORMED_ESCAPE }));
+        assert_eq!(parse_properties("b=\\u12"), Err(SyntaxError { line: 1, what: MALFORMED_ESCAPE }));
     }
 
     /// Escapes `text` as `Properties.store` does, so that parsing gives it back unchanged.
@@ -167,6 +167,7 @@ mod tests {
                 '\r' => "\\r".to_owned(),
                 '\t' => "\\t".to_owned(),
                 '\x0c' => "\\f".to_owned(),
+                char::REPLACEMENT_CHARACTER => "\\uFFFD".to_owned(),
                 ' ' | '\\' | '=' | ':' | '#' | '!' => format!("\\{c}"),
                 other => other.to_string(),
             })

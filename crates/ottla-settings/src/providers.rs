@@ -117,7 +117,7 @@ impl<'a> Providers<'a> {
                 found.map(|property| property.value).ok_or_else(|| format!("{path} has no {key}"))
             }
             Provider::Directory(_) if key.contains('/') => Err(format!("{key} is not the name of a file")),
-            Provider::Directory(allowed) => self.files.text(&self.allowed_path(allowed.as_deref(), path)?.join(key)),
+            Provider::Directory(allowed) => self.files.value(&self.allowed_path(allowed.as_deref(), path)?.join(key)),
         }
     }
 

@@ -13,7 +13,7 @@ use crate::properties::{Property, parse_properties};
 use crate::providers::{Filled, PROVIDERS, Providers, Variables};
 use crate::quotes::{LOG_DIRECTORIES, without_quotes};
 use crate::table::Table;
-use crate::text::{NotText, Text};
+use crate::text::decode_text;
 use crate::typed::Endpoint;
 use crate::warning::Warning;
 
@@ -49,16 +49,10 @@ impl Sources<'_> {
         let name: Arc<str> = file.name.into();
         let at = |line| Origin::File { file: Arc::clone(&name), line };
         let syntax = |line, what: &str| Error::Syntax { origin: at(line), what: what.to_owned() };
-        let Text { text, guessed_lines } = match Text::decode(file.content) {
-            Ok(text) => text,
-            Err(NotText) => return self.errors.push(syntax(1, "not a text file")),
-        };
+        let Some(text) = decode_text(file.content) else { return self.errors.push(syntax(1, "not a text file")) };
         let properties = match parse_properties(&text) {
             Ok(properties) => properties,
-            Err(error) => {
-                let what = "\\u is not followed by four hexadecimal digits; a backslash in a value is written twice";
-                return self.errors.push(syntax(error.line, what));
-            }
+            Err(error) => return self.errors.push(syntax(error.line, error.what)),
         };
         let table = self.table;
         let is_foreign = |property: &Property| table.is_foreign(name_of(&property.key), &at(property.line));
@@ -79,9 +73,6 @@ impl Sources<'_> {
                 continue;
             }
             let name = name_of(&property.key);
-            if guessed_lines.range(property.line..=property.last_line).next().is_some() {
-                self.warn(name, "has bytes that are not UTF-8, and are read as Windows-1252", &origin);
-            }
             if self.is_shown(name) && (property.value.contains(" #") || property.value.contains("\t#")) {
                 self.warn(name, "has a # in the value: a comment needs a line of its own", &origin);
             }

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use ottla_security::files;
-use ottla_settings::decode_text;
+use ottla_settings::{check_encoding, decode_text};
 use tokio::net::UnixStream;
 use tokio_postgres::Config;
 use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation};
@@ -76,6 +76,7 @@ impl Login {
             let content = decode_text(&content).filter(|_| has_mark).map_or(content, String::into_bytes);
             config.password(content.split(|byte| b"\r\n".contains(byte)).next().unwrap_or_default());
         } else if let Some(password) = self.password.clone().or_else(|| self.stored_password(server)) {
+            check_encoding(&password).map_err(|defect| Error::Settings(format!("the password file: {defect}")))?;
             config.password(password);
         }
         Ok(config)

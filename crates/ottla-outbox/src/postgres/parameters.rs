@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use ottla_security::files;
-use ottla_settings::decode_text;
+use ottla_settings::{check_encoding, decode_text};
 use percent_encoding::percent_decode_str;
 
 /// The parameters that are acted on, each with the variable that gives its default, if there is one.
@@ -232,6 +232,7 @@ impl Parameters {
         for (number, line) in lines.take_while(|(_, line)| !line.starts_with('[')) {
             let outcome = match line.split_once('=') {
                 _ if line.is_empty() || line.starts_with('#') => Ok(()),
+                _ if let Err(defect) = check_encoding(line) => Err(defect.to_owned()),
                 Some(("service", _)) => Err("a service cannot name another".to_owned()),
                 Some((name, value)) => self.set_default(name, value),
                 None => Err("expected NAME=VALUE".to_owned()),

@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 
 use ottla_base::CollectMap as _;
+use ottla_settings::check_encoding;
 
 use super::{Error, Mechanism, Settings, read_text};
 use crate::credentials::is_placeholder;
@@ -123,7 +124,11 @@ impl Parser<'_> {
         while !self.skip(';') {
             let name = self.word("an option or `;`")?;
             self.expect('=')?;
-            options.insert(name, self.word("a value")?);
+            let value = self.word("a value")?;
+            if check_encoding(&name).and(check_encoding(&value)).is_err() {
+                return Err(self.expected("UTF-8 in the option that ends here"));
+            }
+            options.insert(name, value);
         }
         Ok(Entry { module, options })
     }
@@ -221,6 +226,14 @@ mod tests {
     #[test]
     fn a_line_may_have_the_escapes_of_a_properties_file() {
         assert_eq!(values(&parse_line("a.B required\\\n a=\\\"x y\\\" b=z\\\n;").unwrap()), ["a=x y", "b=z"]);
+    }
+
+    #[test]
+    fn another_encoding_is_harmless_in_a_comment_and_an_error_in_an_option() {
+        let parse = |bytes: &[u8]| parse_file(&ottla_settings::decode_text(bytes).unwrap()).map(drop);
+
+        assert_eq!(parse(b"A { // gr\xfcn\n a.B required x=1; };"), Ok(()));
+        assert!(parse(b"A {\n a.B required x=\"gr\xfcn\"; };").unwrap_err().starts_with("line 2, "));
     }
 
     #[test]

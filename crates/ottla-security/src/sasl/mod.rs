@@ -158,7 +158,7 @@ impl<'a> Settings<'a> {
     }
 }
 
-/// Reads a file in any encoding that editors write. Waits for the disk.
+/// Reads a text file. Waits for the disk.
 fn read_text(path: &str) -> Result<String, String> {
     let bytes = crate::files::read(path.as_ref()).map_err(|error| error.to_string())?;
     ottla_settings::decode_text(&bytes).ok_or_else(|| "not a text file".to_owned())

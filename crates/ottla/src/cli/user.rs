@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use super::connect::client_settings::{ClientSettings, read_text};
 use super::connect::{Connect, Session};
-use super::produce::utf16::FromUtf16;
+use super::produce::utf16::from_utf16;
 use super::secure::client_files::{Client, plain_name};
 use super::secure::private_files::NewFiles;
 use super::terminal::confirm::{can_ask, confirm};
@@ -204,9 +204,8 @@ pub(super) fn parse_iterations(text: &str) -> anyhow::Result<u32> {
 pub(super) fn read_secret(kind: &str) -> anyhow::Result<String> {
     ensure!(!can_ask(), "--{kind}-stdin reads from a pipe or a file: a terminal would show the {kind}");
     let mut text = String::new();
-    FromUtf16::new(io::stdin())
-        .take(2 * PASSWORD_BYTES_MAX as u64)
-        .read_to_string(&mut text)
+    from_utf16(io::stdin())
+        .and_then(|input| input.take(2 * PASSWORD_BYTES_MAX as u64).read_to_string(&mut text))
         .with_context(|| format!("read the {kind}"))?;
     let password = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     let is_one_line = (1..=PASSWORD_BYTES_MAX).contains(&password.len()) && !password.contains(['\n', '\0']);

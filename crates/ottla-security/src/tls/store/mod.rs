@@ -62,7 +62,7 @@ impl Store {
     }
 }
 
-/// The text of a file, in any encoding that editors write. PEM may also stand between bytes that are no text.
+/// The text of a file. PEM may also stand between bytes that are no text.
 pub(super) fn text_of(bytes: &[u8]) -> String {
     ottla_settings::decode_text(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned())
 }

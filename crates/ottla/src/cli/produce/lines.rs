@@ -15,7 +15,7 @@ use ottla_net::timer;
 use tokio::sync::mpsc;
 
 use super::newlines::UniversalNewlines;
-use super::utf16::FromUtf16;
+use super::utf16::from_utf16;
 use crate::cli::terminal::output::note;
 
 /// Number of bytes that are read at once: the capacity of a pipe.
@@ -73,28 +73,10 @@ pub(in crate::cli) struct Lines {
 impl Lines {
     /// Starts to read `source` on `workers`.
     pub(in crate::cli) fn read(source: impl Read + Send + 'static, mode: Mode, workers: &dyn Workers) -> Lines {
-        let mut source: Box<dyn Read + Send> = match mode {
-            Mode::Text => Box::new(FromUtf16::new(source)),
-            Mode::Raw => Box::new(source),
-            Mode::Kafka => Box::new(UniversalNewlines::new(source)),
-        };
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
         let job = move || -> Completion {
-            loop {
-                let mut chunk = vec![0; CHUNK];
-                let read = match source.read(&mut chunk) {
-                    Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                    Ok(0) => break,
-                    Ok(size) => {
-                        chunk.truncate(size);
-                        Ok(chunk)
-                    }
-                    Err(error) => Err(error),
-                };
-                let is_over = read.is_err();
-                if sender.blocking_send(read).is_err() || is_over {
-                    break;
-                }
+            if let Err(error) = send_chunks(source, mode, &sender) {
+                let _ = sender.blocking_send(Err(error));
             }
             Box::new(|| ())
         };
@@ -260,6 +242,25 @@ impl Mode {
     }
 }
 
+/// Reads `source` up to its end, or until nobody takes its chunks.
+fn send_chunks(source: impl Read + Send + 'static, mode: Mode, sender: &mpsc::Sender<Chunk>) -> std::io::Result<()> {
+    let mut source: Box<dyn Read> = match mode {
+        Mode::Text => from_utf16(source)?,
+        Mode::Raw => Box::new(source),
+        Mode::Kafka => Box::new(UniversalNewlines::new(source)),
+    };
+    loop {
+        let mut chunk = vec![0; CHUNK];
+        match source.read(&mut chunk) {
+            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            read => chunk.truncate(read?),
+        }
+        if chunk.is_empty() || sender.blocking_send(Ok(chunk)).is_err() {
+            return Ok(());
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -377,10 +378,10 @@ mod tests {
     #[tokio::test]
     async fn binary_data_is_kept_and_broken_utf16_is_an_error() {
         let read = |mode, bytes: &[u8]| all(mode, Trickle(bytes.to_vec(), 1, None));
-        for bytes in [&b"\xff"[..], b"\xff\xfe binary", b"\xff\xfe\0\0a\0", b"M\xfcller"] {
+        for bytes in [&b"\xff"[..], b"\xff\xd8 binary", b"\xfe\0\0", b"M\xfcller"] {
             assert_eq!(read(Mode::Text, bytes).await.expect("no error"), [bytes]);
         }
-        for bytes in [&b"\xff\xfea\0b"[..], b"\xff\xfea\0\0\xd8b\0c\0"] {
+        for bytes in [&b"\xff\xfea\0b"[..], b"\xff\xfea\0\0\xd8b\0c\0", b"\xff\xfe binary", b"\xff\xfe\0\0a\0"] {
             assert!(read(Mode::Text, bytes).await.is_err());
             assert_eq!(read(Mode::Raw, bytes).await.expect("no error"), [bytes]);
         }

@@ -3,9 +3,9 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use ottla_admin::text::size;
-use ottla_settings::decode_text;
+use ottla_settings::{check_encoding, decode_text};
 
 /// The text of the file at `path`, or of standard input for `-`. It may have a byte order mark, and be UTF-16.
 #[expect(clippy::disallowed_methods, reason = "the disk of a node reads no pipes")]
@@ -28,5 +28,31 @@ pub(super) fn read(path: &Path, bytes_max: u64) -> anyhow::Result<String> {
     let mut bytes = Vec::new();
     reader.take(bytes_max + 1).read_to_end(&mut bytes).with_context(|| format!("read {name}"))?;
     check_size(bytes.len() as u64)?;
-    decode_text(&bytes).with_context(|| format!("{name} is not a text file"))
+    let text = decode_text(&bytes).with_context(|| format!("{name} is not a text file"))?;
+    if str::from_utf8(&bytes).is_err() {
+        check_strings(&text).with_context(|| name.to_string())?;
+    }
+    Ok(text)
+}
+
+/// Checks that no string has lost a character. Ahead of a line's first quote, such a character is in a comment or is a syntax error.
+fn check_strings(text: &str) -> anyhow::Result<()> {
+    for (number, line) in (1..).zip(text.lines()) {
+        let (_, quoted) = line.split_once(['"', '\'']).unwrap_or_default();
+        check_encoding(quoted).map_err(|defect| anyhow!("line {number}: {defect}"))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_encoding_is_harmless_in_a_comment_and_an_error_in_a_string() {
+        let check = |bytes: &[u8]| check_strings(&decode_text(bytes).unwrap()).map_err(|error| error.to_string());
+
+        assert_eq!(check(b"// gr\xfcn\nsyntax = \"proto3\";"), Ok(()));
+        assert!(check(b"{\n\"const\": \"gr\xfcn\"}").unwrap_err().starts_with("line 2: "));
+    }
 }

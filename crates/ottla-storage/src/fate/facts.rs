@@ -7,7 +7,7 @@ use ottla_base::{LeaderEpoch, Offset};
 use crate::EpochJump;
 use crate::formats::loss_marker::Loss;
 use crate::formats::marker::ClosedMarker;
-use crate::formats::survey::Head;
+use crate::formats::survey::HeadSigns;
 
 /// What the log directories have stored about a log, beyond its own files. The default is that of a new one.
 #[derive(Clone, Copy, Debug, Default)]
@@ -100,7 +100,7 @@ pub enum Standing {
 pub(crate) struct Findings {
     /// True if its directory had no segments.
     pub(crate) is_created: bool,
-    pub(crate) head: Head,
+    pub(crate) head: HeadSigns,
     /// The base offset of the first segment.
     pub(crate) first_segment: Offset,
     /// From the log start offset to the log end offset.

@@ -1,5 +1,6 @@
 //! [`decide`]: the one table that decides what becomes of a log when its partition opens it. It does no I/O:
-//! `log/findings.rs` reads the files before it, and `log/reconcile.rs` carries out its [`Plan`].
+//! `log/findings.rs` reads the files before it, and `log/reconcile.rs` carries out its [`Plan`]. It first classifies the
+//! log's [`Copies`], its [`Head`] and its [`End`], each in its own file. The rows match on those.
 //!
 //! | | finding | with other replicas | alone |
 //! |--:|---|---|---|
@@ -16,8 +17,10 @@
 //! A mirror copies a lost end again. A directory does not come this far if it cannot be listed, has another partition's number
 //! or another log's id or segment, or is not assigned: it stays closed or is set aside as a whole.
 
+mod copies;
+mod end;
 pub(crate) mod facts;
-mod known_end;
+mod head;
 #[cfg(test)]
 mod tests;
 
@@ -25,12 +28,13 @@ use std::ops::Range;
 
 use ottla_base::Offset;
 
-use self::facts::{Added, Assignment, Findings, LogHistory, Misplaced, Place, Redundancy, Standing, Unproven};
-use self::known_end::KnownEnd;
-pub use self::known_end::OFFSETS_SKIPPED;
+use self::copies::Copies;
+pub use self::end::OFFSETS_SKIPPED;
+use self::end::{End, KnownEnd};
+use self::facts::{Added, Assignment, Findings, LogHistory, Misplaced, Unproven};
+use self::head::Head;
 use crate::formats::condition::Condition;
-use crate::formats::loss_marker::{Loss, LossState};
-use crate::formats::survey::Head;
+use crate::formats::loss_marker::LossState;
 
 /// The widest gap that is filled with empty segments.
 pub(crate) const GAP_MAX: i64 = 4096 << 30;
@@ -43,8 +47,8 @@ pub(crate) enum Plan {
     Use(Verdict),
 }
 
-/// The terms on which a log is used. The default is that of an intact one without other copies.
-#[derive(Debug, Default, PartialEq, Eq)]
+/// The terms on which a log is used.
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Verdict {
     /// The doubt that has to be stored, because the next start might not find its reason.
     pub(crate) condition: Condition,
@@ -70,10 +74,9 @@ pub(crate) struct Verdict {
 }
 
 /// The way in which a log continues behind its losses, if it has any.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Sequel {
     /// At its end.
-    #[default]
     Serve,
     /// Replication repairs them, or an election makes them final.
     Replicate,
@@ -94,149 +97,124 @@ pub(crate) fn decide(history: &LogHistory, findings: &Findings, assignment: &Ass
         return Plan::Correct(first, segments.map(|(_, base_offset)| *base_offset).collect());
     }
 
-    let findings = &Findings { head: restored_head(history, findings, assignment), ..findings.clone() };
-    let mut verdict = Verdict::default();
-    verdict.doubt_replica(history, findings, assignment);
+    let copies = Copies::of(history, findings, assignment);
+    let head = Head::of(history, findings, assignment.standing);
+    let known_end = KnownEnd::of(history, findings, assignment, copies, head);
+    let end = End::of(history, findings, known_end);
 
-    let was_placeholder = findings.offsets.end == Offset::ZERO && findings.losses.contains(&Loss::UNKNOWN);
-    let known_end = KnownEnd::of(history, findings, assignment, verdict.is_placeholder || was_placeholder);
-    verdict.is_end_open = !known_end.is_exact();
-    verdict.distrust(&findings.unproven, findings, assignment);
-    if let Some(added) = &findings.added {
-        verdict.weigh_added(added, history, findings, assignment, known_end);
-    }
+    // Rows 3 and 4. No crash explains added segments behind an exact end.
+    let (distrusted, cut_from) = match added_behind_known_offsets(history, findings, known_end) {
+        Some(added) if known_end.is_exact => (added.segments.as_slice(), None),
+        Some(added) => (&[][..], added.foreign_from),
+        None => (&[][..], None),
+    };
+    let unproven = findings.unproven.iter().chain(distrusted);
+    let unproven = Vec::from_iter(unproven.map(|segment| (segment.clone(), loss_state(segment, findings, copies))));
 
-    verdict.find_gaps(history, findings);
-    verdict.weigh_end(history, findings, assignment, known_end);
-    verdict.keeps_cut = known_end.is_exact() && findings.has_intact_cut;
-    Plan::Use(verdict)
+    // Row 5.
+    let lost_head = lost_head(head, findings, known_end);
+    let missing = missing_offsets(history, findings, lost_head.clone(), &end);
+    let has_kafkas_gaps = findings.may_be_compacted_by_kafka && !findings.is_created && !head.is_recorded();
+
+    // Rows 6 and 7.
+    let (sequel, unreadable) = match (copies, end) {
+        (Copies::Replicated { .. }, End::Corrupt(offsets)) => (Sequel::Replicate, Some(offsets)),
+        (Copies::Replicated { .. }, End::Intact | End::Lost(_)) => (Sequel::Replicate, None),
+        (Copies::Sole | Copies::Mirrored, End::Corrupt(_)) => (Sequel::RejectWrites, None),
+        (Copies::Mirrored, End::Intact | End::Lost(_)) => (Sequel::Mirror, None),
+        (Copies::Sole, End::Intact | End::Lost(_)) => (sequel_alone(history, findings, &missing, known_end), None),
+    };
+
+    // The worst doubt of rows 2 to 5 counts.
+    let awaits_repair = unproven.iter().any(|(_, state)| *state == LossState::Salvaged);
+    let condition = if awaits_repair || lost_head.is_some() {
+        Condition::Lacking
+    } else if cut_from.is_some() {
+        Condition::Suspect
+    } else {
+        Condition::Sound
+    };
+
+    Plan::Use(Verdict {
+        condition: condition.max(copies.doubt()),
+        is_placeholder: copies.is_placeholder(),
+        unproven,
+        cut_from,
+        harmless_gaps: if has_kafkas_gaps { findings.gaps.clone() } else { Vec::new() },
+        lost_head,
+        missing,
+        unreadable,
+        is_end_open: !known_end.is_exact,
+        // Row 8.
+        keeps_cut: known_end.is_exact && findings.has_intact_cut,
+        sequel,
+    })
 }
 
-impl Verdict {
-    /// Row 2: the log may not be the one that was in sync.
-    fn doubt_replica(&mut self, history: &LogHistory, findings: &Findings, assignment: &Assignment) {
-        if assignment.redundancy != Redundancy::Replicas {
-            return;
-        }
-
-        let is_old = assignment.standing != Standing::New;
-        let is_short = assignment.has_durable_acks && Some(findings.offsets.end) < history.high_watermark;
-        self.is_placeholder = is_old && history.place == Place::Stranded && findings.offsets.end == Offset::ZERO;
-        self.doubt(match history.place {
-            _ if findings.is_created && is_old => Condition::Lacking,
-            _ if findings.is_created => Condition::Sound,
-            _ if is_short => Condition::Lacking,
-            Place::Stranded => Condition::Lacking,
-            Place::Moved { .. } => Condition::Suspect,
-            Place::Assigned => Condition::Sound,
-        });
-    }
-
-    /// Row 3. In a reported gap, the other replicas lack the records too.
-    fn distrust(&mut self, segments: &[Unproven], findings: &Findings, assignment: &Assignment) {
-        for segment in segments {
-            let is_in_gap = findings.losses.iter().any(|loss| loss.is_reported_gap_at(segment.offsets.start));
-            if assignment.redundancy.awaits_election() && !is_in_gap {
-                self.doubt(Condition::Lacking);
-                self.unproven.push((segment.clone(), LossState::Salvaged));
-            } else {
-                self.unproven.push((segment.clone(), LossState::Gap));
-            }
-        }
-    }
-
-    /// Row 4, or row 3 if no crash explains the segments.
-    fn weigh_added(
-        &mut self,
-        added: &Added,
-        history: &LogHistory,
-        findings: &Findings,
-        assignment: &Assignment,
-        known_end: KnownEnd,
-    ) {
-        let lost =
-            findings.losses.iter().map(|it| it.offsets.end).chain(findings.unproven.iter().map(|it| it.offsets.end));
-        let reached = lost.chain(history.high_watermark).fold(known_end.offset(), Ord::max);
-        if history.has_lost_recovery_point || reached.max(findings.offsets.start) > added.base_offset {
-            // The log has had these offsets.
-            return;
-        }
-
-        if known_end.is_exact() {
-            self.distrust(&added.segments, findings, assignment);
-        } else if added.foreign_from.is_some() {
-            self.doubt(Condition::Suspect);
-            self.cut_from = added.foreign_from;
-        }
-    }
-
-    /// Row 5.
-    fn find_gaps(&mut self, history: &LogHistory, findings: &Findings) {
-        let checkpointed = history.log_start_offset;
-        let decided_start = match findings.head {
-            Head::Marked(offset) => checkpointed.max(Some(offset)),
-            Head::Unmarked { was_deleting: true, .. } if self.is_end_open => None,
-            Head::Unmarked { has_early_index, .. } => checkpointed.or(has_early_index.then_some(Offset::ZERO)),
-        };
-        self.lost_head = decided_start.map(|start| start..findings.first_segment).filter(|head| !head.is_empty());
-        if let Some(head) = self.lost_head.clone() {
-            self.doubt(Condition::Lacking);
-            self.missing.push(head);
-        }
-
-        let retained = findings.gaps.iter().map(|gap| gap.start.max(checkpointed.unwrap_or_default())..gap.end);
-        self.missing.extend(retained.filter(|gap| !gap.is_empty()));
-        if findings.may_be_compacted_by_kafka && !findings.is_created && !matches!(findings.head, Head::Marked(_)) {
-            self.harmless_gaps.clone_from(&findings.gaps);
-        }
-    }
-
-    /// Rows 6 and 7.
-    fn weigh_end(&mut self, history: &LogHistory, findings: &Findings, assignment: &Assignment, known_end: KnownEnd) {
-        let end = findings.offsets.end;
-        let lost_end = end.max(history.log_start_offset.unwrap_or_default())..known_end.offset();
-        if !lost_end.is_empty() && findings.unreadable.is_none() {
-            self.missing.retain(|gap| gap.start != lost_end.start || gap.end > lost_end.end);
-            self.missing.push(lost_end);
-        }
-
-        // Other batches have taken the offsets of the remaining kinds of loss.
-        let on_record = findings.losses.iter().filter(|loss| loss.explains(&loss.offsets)).map(|loss| &loss.offsets);
-        let issued_end = on_record.chain(&self.missing).map(|lost| lost.end).fold(end, Ord::max);
-        self.sequel = match assignment.redundancy {
-            Redundancy::Replicas | Redundancy::ForgottenReplica => {
-                self.unreadable.clone_from(&findings.unreadable);
-                Sequel::Replicate
-            }
-            _ if findings.unreadable.is_some() => Sequel::RejectWrites,
-            Redundancy::MirrorSource => Sequel::Mirror,
-            Redundancy::None if issued_end == end => Sequel::Serve,
-            Redundancy::None => {
-                let read_end = issued_end.max(history.high_watermark.unwrap_or_default()).min(end + GAP_MAX);
-                let margin = if known_end.is_exact() { 0 } else { OFFSETS_SKIPPED };
-                Sequel::Skip { offsets: end..read_end + margin, sets_all_aside: history.log_start_offset > Some(end) }
-            }
-        };
-    }
-
-    fn doubt(&mut self, condition: Condition) {
-        self.condition = self.condition.max(condition);
-    }
+/// The added segments, unless the log may have had their offsets.
+fn added_behind_known_offsets<'a>(
+    history: &LogHistory,
+    findings: &'a Findings,
+    known_end: KnownEnd,
+) -> Option<&'a Added> {
+    let added = findings.added.as_ref()?;
+    let is_reached = |offset: Offset| offset > added.base_offset;
+    let may_be_own = history.has_lost_recovery_point
+        || is_reached(known_end.offset)
+        || is_reached(findings.offsets.start)
+        || history.high_watermark.is_some_and(is_reached)
+        || findings.losses.iter().any(|loss| is_reached(loss.offsets.end))
+        || findings.unproven.iter().any(|segment| is_reached(segment.offsets.end));
+    if may_be_own { None } else { Some(added) }
 }
 
-/// Gives a log that has lost its marker the log start that is on record. Otherwise it would begin with its first segment.
-fn restored_head(history: &LogHistory, findings: &Findings, assignment: &Assignment) -> Head {
-    if matches!(findings.head, Head::Marked(_)) || assignment.standing == Standing::New {
-        return findings.head;
+/// Replication repairs the offsets of an unproven segment, except in a reported gap: there the other replicas lack them too.
+fn loss_state(segment: &Unproven, findings: &Findings, copies: Copies) -> LossState {
+    let is_in_gap = findings.losses.iter().any(|loss| loss.is_reported_gap_at(segment.offsets.start));
+    if copies.is_replicated() && !is_in_gap { LossState::Salvaged } else { LossState::Gap }
+}
+
+fn lost_head(head: Head, findings: &Findings, known_end: KnownEnd) -> Option<Range<Offset>> {
+    let start = match head {
+        Head::Recorded(start) | Head::Inferred(start) => start,
+        Head::Deleting(start) if known_end.is_exact => start,
+        Head::Deleting(_) | Head::Unknown => return None,
+    };
+    (start < findings.first_segment).then_some(start..findings.first_segment)
+}
+
+/// The lost head, the gaps above the log start, and the lost end.
+fn missing_offsets(
+    history: &LogHistory,
+    findings: &Findings,
+    lost_head: Option<Range<Offset>>,
+    end: &End,
+) -> Vec<Range<Offset>> {
+    let log_start = history.log_start_offset.unwrap_or_default();
+    let retained_gaps = findings.gaps.iter().map(|gap| gap.start.max(log_start)..gap.end);
+    let mut missing = Vec::from_iter(lost_head);
+    missing.extend(retained_gaps.filter(|gap| !gap.is_empty()));
+
+    if let End::Lost(lost) = end {
+        // Recovery may have found its beginning as a gap.
+        missing.retain(|gap| gap.start != lost.start || gap.end > lost.end);
+        missing.push(lost.clone());
+    }
+    missing
+}
+
+/// A sole replica continues behind every offset that it may have issued.
+fn sequel_alone(history: &LogHistory, findings: &Findings, missing: &[Range<Offset>], known_end: KnownEnd) -> Sequel {
+    let end = findings.offsets.end;
+    // Other batches have taken the offsets of the remaining kinds of loss.
+    let on_record = findings.losses.iter().filter(|loss| loss.explains(&loss.offsets)).map(|loss| &loss.offsets);
+    let issued_end = on_record.chain(missing).map(|lost| lost.end).fold(end, Ord::max);
+    if issued_end == end {
+        return Sequel::Serve;
     }
 
-    match (history.deleted_end, history.log_start_offset) {
-        (Some(deleted_end), checkpointed) => {
-            Head::Marked(deleted_end.max(checkpointed.unwrap_or_default()).min(findings.first_segment))
-        }
-        // No deletion is on record, so whatever is missing below the first segment is a loss.
-        (None, None) => Head::Marked(Offset::ZERO),
-        // Only the checkpoint knows the log, as after a run of an older version, which had no markers.
-        (None, Some(_)) => findings.head,
-    }
+    let read_end = issued_end.max(history.high_watermark.unwrap_or_default());
+    let margin = if known_end.is_exact { 0 } else { OFFSETS_SKIPPED };
+    let skipped_end = read_end.min(end + GAP_MAX) + margin;
+    Sequel::Skip { offsets: end..skipped_end, sets_all_aside: history.log_start_offset > Some(end) }
 }

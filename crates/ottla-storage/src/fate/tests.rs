@@ -2,8 +2,11 @@
 
 use ottla_base::LeaderEpoch;
 
+use super::facts::{Place, Redundancy, Standing};
 use super::*;
+use crate::formats::loss_marker::Loss;
 use crate::formats::marker::ClosedMarker;
+use crate::formats::survey::HeadSigns;
 
 const REDUNDANCIES: [Redundancy; 4] =
     [Redundancy::None, Redundancy::Replicas, Redundancy::ForgottenReplica, Redundancy::MirrorSource];
@@ -35,7 +38,7 @@ impl Case {
         };
         let findings = Findings {
             is_created: false,
-            head: Head::Marked(Offset(0)),
+            head: HeadSigns::Marked(Offset(0)),
             first_segment: Offset(0),
             offsets: range(0, 10),
             latest_epoch: Some(LeaderEpoch(3)),
@@ -125,7 +128,7 @@ fn vanished(case: &mut Case) {
 }
 
 fn no_markers(case: &mut Case) {
-    case.findings.head = Head::Unmarked { was_deleting: false, has_early_index: false };
+    case.findings.head = HeadSigns::Unmarked { was_deleting: false, has_early_index: false };
 }
 
 fn no_checkpoints(case: &mut Case) {
@@ -211,7 +214,7 @@ fn a_lost_head_is_found_without_its_marker_and_its_checkpoint() {
 
 #[test]
 fn a_deleted_head_is_no_loss() {
-    row(&[lost_head, |it| it.findings.head = Head::Marked(Offset(4))], "", "");
+    row(&[lost_head, |it| it.findings.head = HeadSigns::Marked(Offset(4))], "", "");
     row(&[lost_head, no_markers, |it| it.history.deleted_end = Some(Offset(4))], "", "");
 }
 

@@ -46,7 +46,7 @@ pub struct Survey {
 
 /// The signs in a log's directory of where the log began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Head {
+pub(crate) enum HeadSigns {
     /// Its marker has this offset.
     Marked(Offset),
     /// It has no marker, so its last owner may have deleted segments before it wrote the checkpoint.
@@ -98,13 +98,13 @@ impl Survey {
         if was_clean || self.deleting.is_none() { self.log_start() } else { None }
     }
 
-    pub(crate) fn head(&self) -> Head {
+    pub(crate) fn head(&self) -> HeadSigns {
         let first_segment = self.offsets_of(LOG).next();
-        let unmarked = || Head::Unmarked {
+        let unmarked = || HeadSigns::Unmarked {
             was_deleting: self.files.iter().any(|file| file.name.ends_with(DELETED)),
             has_early_index: self.offsets_of(OFFSET_INDEX).next().is_some_and(|index| Some(index) < first_segment),
         };
-        self.log_start().map_or_else(unmarked, Head::Marked)
+        self.log_start().map_or_else(unmarked, HeadSigns::Marked)
     }
 
     /// The highest offset in the name of a segment or a snapshot, which the log has reached at some time.

@@ -20,21 +20,21 @@ impl Log {
     /// batches take the offsets, so followers replicate the skip like any records. Errors: those of an append.
     pub fn skip_lost_end(&mut self, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
         let end = self.log_end_offset();
-        let pending = self.losses.iter().filter(|loss| loss.state == LossState::Pending);
-        let first_lost = pending.clone().map(|loss| loss.offsets.start).min().unwrap_or(end);
-        let known_end = pending.map(|loss| loss.offsets.end).max().unwrap_or(end);
-        if known_end <= end || (self.unreadable_end().is_some() && !self.set_torn_end_aside(now)?) {
+        let Some(lost) = self.span_of_pending_losses().filter(|lost| lost.end > end) else { return Ok(()) };
+
+        // Intact batches behind corruption wait for a salvage.
+        if self.unreadable_end().is_some() && !self.set_torn_end_aside(now)? {
             return Ok(());
         }
 
         // A log that has lost all its files keeps its start. The records before that may be in the bucket, which a gap would hide.
-        if self.log_start_offset() == end && first_lost > end {
-            self.truncate_fully_and_start_at(first_lost, TruncationReason::NoRecords, now)?;
+        if self.log_start_offset() == end && lost.start > end {
+            self.truncate_fully_and_start_at(lost.start, TruncationReason::NoRecords, now)?;
         }
-        let end = self.log_end_offset();
 
-        // Even after a clean shutdown, other replicas may have gone further.
-        let skipped_end = known_end.min(end + GAP_MAX) + OFFSETS_SKIPPED;
+        // The skip is needed even after a clean shutdown, because other replicas may have gone further.
+        let end = self.log_end_offset();
+        let skipped_end = lost.end.min(end + GAP_MAX) + OFFSETS_SKIPPED;
         if self.is_end_open {
             self.add_loss(end..skipped_end, LossState::Pending)?;
         }
@@ -50,14 +50,22 @@ impl Log {
         self.sync_now()
     }
 
+    /// From the first offset of any pending loss to the end of the last.
+    fn span_of_pending_losses(&self) -> Option<Range<Offset>> {
+        let pending = || self.losses.iter().filter(|loss| loss.state == LossState::Pending);
+        let start = pending().map(|loss| loss.offsets.start).min()?;
+        let end = pending().map(|loss| loss.offsets.end).max()?;
+        Some(start..end)
+    }
+
     /// Continues the copy of a log that had reached `known_end` at least, and reports the offsets between as lost. The next
     /// flush makes that durable. Errors: those of an append.
     pub(crate) fn skip_uncopied_end(&mut self, known_end: Offset, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
         let end = self.log_end_offset();
-        let skipped = end..known_end.clamp(end, end + GAP_MAX) + OFFSETS_SKIPPED;
-        self.inherit_loss(skipped.clone())?;
+        let skipped_end = known_end.clamp(end, end + GAP_MAX) + OFFSETS_SKIPPED;
+        self.inherit_loss(end..skipped_end)?;
         self.abort_open_transactions(epoch, now)?;
-        self.append_empty_batches(skipped.end, epoch, now)
+        self.append_empty_batches(skipped_end, epoch, now)
     }
 
     /// Reports and skips what a mirrored log has lost of its end and not copied again, because its mirror ends. The next flush makes
@@ -95,15 +103,19 @@ impl Log {
         self.seal_active()?;
         self.write_indexes()?;
         self.sync_now()?;
+
+        // The sealed segment spans the beginning of the gap, and empty ones the rest.
         let active_end = offset.min(self.log_end_offset() + SPAN_MAX);
         let mut segments = self.segments().to_vec();
         segments.extend(self.create_empty_segments(active_end..offset)?);
         segments.push(Arc::new(Segment::create(self.disk(), self.directory.clone(), offset)?));
         self.disk().sync_dir(&self.directory)?;
+
         self.active.publish(Published { end_offset: active_end, ..self.active.published() });
         self.publish_segments(segments);
         self.shared.log_end_offset.set(offset);
         self.shared.durable_offset.set(offset);
+
         self.take_snapshot()?;
         self.settle()
     }
@@ -130,13 +142,14 @@ impl Log {
     ) -> Result<()> {
         while self.log_end_offset() < end {
             let base_offset = self.log_end_offset();
+            let span = (end - base_offset).min(SPAN_MAX);
             let batch = Batch::without_records(&Header {
                 base_offset,
                 batch_length: 0,
                 leader_epoch,
                 crc: 0,
                 attributes: Attributes::default(),
-                last_offset_delta: ((end - base_offset).min(SPAN_MAX) - 1) as i32,
+                last_offset_delta: (span - 1) as i32,
                 base_timestamp: Timestamp::NONE,
                 max_timestamp: now,
                 producer_id: ProducerId::NONE,

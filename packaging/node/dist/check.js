@@ -42,14 +42,11 @@ export function integer(name, value, min, max = Number.MAX_SAFE_INTEGER) {
     const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
     throw new RangeError(`${name} must be an integer ${range}, not ${inspect(value)}`);
 }
+/** Replaces halves of surrogate pairs. They are not UTF-8, so a node would reject the whole request. */
 export function text(name, value) {
     if (typeof value === "string" && value !== "")
-        return wellFormed(value);
+        return value.toWellFormed();
     throw new TypeError(`${name} must be a string that is not empty, not ${inspect(value)}`);
-}
-/** Replaces halves of surrogate pairs. They are not UTF-8, so a node would reject the whole request. */
-export function wellFormed(value) {
-    return value.replace(/\p{Surrogate}/gu, "\ufffd");
 }
 /** Applies `check` to a value that is given. */
 export function optional(value, check) {

@@ -1,5 +1,5 @@
 // The errors of the package.
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 /** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
 export class UnrecoverableError extends Error {
     name = "UnrecoverableError";
@@ -48,7 +48,7 @@ export async function unless(statuses, request) {
 /** JavaScript can throw any value. */
 export function toError(thrown) {
     // Under Jest, the errors of Node itself have another `Error`.
-    if (thrown instanceof Error || types.isNativeError(thrown))
+    if (thrown instanceof Error || Error.isError(thrown))
         return thrown;
     return new Error(typeof thrown === "string" ? thrown : inspect(thrown), { cause: thrown });
 }

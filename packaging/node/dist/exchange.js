@@ -71,7 +71,7 @@ export class Exchange {
                 resolve();
     }
     #isIdle() {
-        const isSettled = [...this.#outboxes.values()].every((outbox) => outbox.size === 0);
+        const isSettled = this.#outboxes.values().every((outbox) => outbox.size === 0);
         return this.#intake !== "taking" && !this.#lost && this.#running.size === 0 && isSettled;
     }
     #beginTake() {
@@ -190,8 +190,6 @@ export class Exchange {
         outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until, settle });
     }
     #outbox(issuer) {
-        const outbox = this.#outboxes.get(issuer) ?? new Outbox(issuer);
-        this.#outboxes.set(issuer, outbox);
-        return outbox;
+        return this.#outboxes.getOrInsertComputed(issuer, () => new Outbox(issuer));
     }
 }

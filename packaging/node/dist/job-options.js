@@ -1,5 +1,5 @@
 // The options of a job, and their form in a request and in a record's headers.
-import { checkOptions, integer, optional, text, wellFormed } from "./check.js";
+import { checkOptions, integer, optional, text } from "./check.js";
 const ATTEMPTS_MAX = 1000;
 const BACKOFF_MS_MAX = 30 * 24 * 3600 * 1000;
 /** The header with the job's name. */
@@ -13,7 +13,7 @@ export function encodeJob(name, data, options) {
         throw new TypeError("a job's name must be a string");
     return {
         value: JSON.stringify(data) ?? "{}",
-        headers: [{ key: NAME, value: wellFormed(name) }],
+        headers: [{ key: NAME, value: name.toWellFormed() }],
         key: optional(options.group, (group) => idOf("group", group)),
         unique: uniqueId(options),
         delay_ms: optional(options.delay, delayMs) || undefined,

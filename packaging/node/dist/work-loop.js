@@ -16,7 +16,7 @@ export class WorkLoop {
     #pause;
     #closing;
     #isDrained = false;
-    #endRun = () => { };
+    #ended = Promise.withResolvers();
     constructor(api, worker, { run, name, recreates }) {
         this.#api = api;
         this.#reporter = new Reporter(worker, `worker of ${api.topic}`);
@@ -49,9 +49,7 @@ export class WorkLoop {
         void this.#start();
         // A paused worker has no request in flight that would keep the process alive.
         const keepAlive = setInterval(() => { }, 2 ** 30);
-        await new Promise((resolve) => {
-            this.#endRun = resolve;
-        });
+        await this.#ended.promise;
         clearInterval(keepAlive);
     }
     async pause(doNotWaitActive) {
@@ -114,7 +112,7 @@ export class WorkLoop {
         this.#phase = "closed";
         this.#api.cluster.close();
         this.notify("closed");
-        this.#endRun();
+        this.#ended.resolve();
     }
 }
 export function encodeLimiter(limiter) {

@@ -36,6 +36,8 @@ export declare class Worker<Data = Untyped, Result = Untyped, Name extends strin
     #private;
     readonly name: string;
     constructor(name: string, processor: Processor<Data, Result, Name>, options?: WorkerOptions);
+    /** Node's own declaration accepts any name, so a wrong one would compile. */
+    on<Event extends string | symbol>(event: Event & keyof WorkerEvents, listener: (...values: Event extends keyof WorkerEvents ? WorkerEvents<Data, Result, Name>[Event] : Untyped) => void): this;
     get concurrency(): number;
     set concurrency(concurrency: number);
     /** Resolves once the queue exists. */

@@ -1,6 +1,6 @@
 // `Worker`: runs a function for each job, and emits events. `work-loop.ts` starts and stops it.
 import { EventEmitter } from "node:events";
-import { checkOptions, optional, wellFormed } from "./check.js";
+import { checkOptions, optional } from "./check.js";
 import { toError, UnrecoverableError } from "./errors.js";
 import { jobOfRecord } from "./job.js";
 import { IGNORED_OPTIONS } from "./job-options.js";
@@ -26,6 +26,10 @@ export class Worker extends EventEmitter {
         this.concurrency = options.concurrency ?? 1;
         if (options.autorun ?? true)
             void this.run();
+    }
+    /** Node's own declaration accepts any name, so a wrong one would compile. */
+    on(event, listener) {
+        return super.on(event, listener);
     }
     get concurrency() {
         return this.#loop.concurrency;
@@ -101,5 +105,5 @@ export class Worker extends EventEmitter {
     }
 }
 function toNote(text) {
-    return wellFormed(text.slice(0, NOTE_LENGTH_MAX));
+    return text.slice(0, NOTE_LENGTH_MAX).toWellFormed();
 }

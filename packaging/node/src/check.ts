@@ -46,14 +46,10 @@ export function integer(name: string, value: unknown, min: number, max = Number.
   throw new RangeError(`${name} must be an integer ${range}, not ${inspect(value)}`);
 }
 
-export function text(name: string, value: unknown): string {
-  if (typeof value === "string" && value !== "") return wellFormed(value);
-  throw new TypeError(`${name} must be a string that is not empty, not ${inspect(value)}`);
-}
-
 /** Replaces halves of surrogate pairs. They are not UTF-8, so a node would reject the whole request. */
-export function wellFormed(value: string): string {
-  return value.replace(/\p{Surrogate}/gu, "\ufffd");
+export function text(name: string, value: unknown): string {
+  if (typeof value === "string" && value !== "") return value.toWellFormed();
+  throw new TypeError(`${name} must be a string that is not empty, not ${inspect(value)}`);
 }
 
 /** Applies `check` to a value that is given. */

@@ -1,6 +1,6 @@
 // The errors of the package.
 
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 
 /** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
 export class UnrecoverableError extends Error {
@@ -63,6 +63,6 @@ export async function unless<T>(statuses: number[], request: Promise<T>): Promis
 /** JavaScript can throw any value. */
 export function toError(thrown: unknown): Error {
   // Under Jest, the errors of Node itself have another `Error`.
-  if (thrown instanceof Error || types.isNativeError(thrown)) return thrown;
+  if (thrown instanceof Error || Error.isError(thrown)) return thrown;
   return new Error(typeof thrown === "string" ? thrown : inspect(thrown), { cause: thrown });
 }

@@ -101,7 +101,7 @@ export class Exchange {
   }
 
   #isIdle(): boolean {
-    const isSettled = [...this.#outboxes.values()].every((outbox) => outbox.size === 0);
+    const isSettled = this.#outboxes.values().every((outbox) => outbox.size === 0);
     return this.#intake !== "taking" && !this.#lost && this.#running.size === 0 && isSettled;
   }
 
@@ -213,8 +213,6 @@ export class Exchange {
   }
 
   #outbox(issuer: Endpoint | undefined): Outbox {
-    const outbox = this.#outboxes.get(issuer) ?? new Outbox(issuer);
-    this.#outboxes.set(issuer, outbox);
-    return outbox;
+    return this.#outboxes.getOrInsertComputed(issuer, () => new Outbox(issuer));
   }
 }

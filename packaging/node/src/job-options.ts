@@ -1,6 +1,6 @@
 // The options of a job, and their form in a request and in a record's headers.
 
-import { checkOptions, integer, optional, text, wellFormed } from "./check.js";
+import { checkOptions, integer, optional, text } from "./check.js";
 import type * as wire from "./wire.js";
 
 const ATTEMPTS_MAX = 1000;
@@ -43,7 +43,7 @@ export function encodeJob(name: string, data: unknown, options: JobsOptions): wi
   if (typeof name !== "string") throw new TypeError("a job's name must be a string");
   return {
     value: JSON.stringify(data) ?? "{}",
-    headers: [{ key: NAME, value: wellFormed(name) }],
+    headers: [{ key: NAME, value: name.toWellFormed() }],
     key: optional(options.group, (group) => idOf("group", group)),
     unique: uniqueId(options),
     delay_ms: optional(options.delay, delayMs) || undefined,

@@ -29,7 +29,7 @@ export class WorkLoop {
   #pause: AbortController | undefined;
   #closing: Promise<void> | undefined;
   #isDrained = false;
-  #endRun = () => {};
+  readonly #ended = Promise.withResolvers<void>();
 
   constructor(api: QueueApi, worker: EventEmitter, { run, name, recreates }: Work) {
     this.#api = api;
@@ -67,9 +67,7 @@ export class WorkLoop {
     void this.#start();
     // A paused worker has no request in flight that would keep the process alive.
     const keepAlive = setInterval(() => {}, 2 ** 30);
-    await new Promise<void>((resolve) => {
-      this.#endRun = resolve;
-    });
+    await this.#ended.promise;
     clearInterval(keepAlive);
   }
 
@@ -133,7 +131,7 @@ export class WorkLoop {
     this.#phase = "closed";
     this.#api.cluster.close();
     this.notify("closed");
-    this.#endRun();
+    this.#ended.resolve();
   }
 }
 

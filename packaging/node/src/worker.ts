@@ -2,7 +2,7 @@
 
 import { EventEmitter } from "node:events";
 
-import { checkOptions, optional, wellFormed } from "./check.js";
+import { checkOptions, optional } from "./check.js";
 import { toError, UnrecoverableError } from "./errors.js";
 import type { Outcome } from "./exchange.js";
 import { type Job, jobOfRecord, type Untyped } from "./job.js";
@@ -67,6 +67,14 @@ export class Worker<Data = Untyped, Result = Untyped, Name extends string = stri
     this.#loop = new WorkLoop(this.#api, this as EventEmitter, { run: (taken) => this.#attempt(taken) });
     this.concurrency = options.concurrency ?? 1;
     if (options.autorun ?? true) void this.run();
+  }
+
+  /** Node's own declaration accepts any name, so a wrong one would compile. */
+  override on<Event extends string | symbol>(
+    event: Event & keyof WorkerEvents,
+    listener: (...values: Event extends keyof WorkerEvents ? WorkerEvents<Data, Result, Name>[Event] : Untyped) => void,
+  ): this {
+    return super.on(event, listener as never);
   }
 
   get concurrency(): number {
@@ -153,5 +161,5 @@ export class Worker<Data = Untyped, Result = Untyped, Name extends string = stri
 }
 
 function toNote(text: string): string {
-  return wellFormed(text.slice(0, NOTE_LENGTH_MAX));
+  return text.slice(0, NOTE_LENGTH_MAX).toWellFormed();
 }

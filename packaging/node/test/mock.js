@@ -106,9 +106,6 @@ export function events(emitter, name, count = 1) {
 
 /** A promise with its method `open`, which resolves it. */
 export function gate() {
-  let open;
-  const promise = new Promise((resolve) => {
-    open = resolve;
-  });
-  return Object.assign(promise, { open });
+  const { promise, resolve } = Promise.withResolvers();
+  return Object.assign(promise, { open: resolve });
 }

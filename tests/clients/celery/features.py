@@ -34,7 +34,7 @@ def run(stage: Stage) -> None:
     events()
 
 
-def result(pending: "AsyncResult[Any]") -> Any:
+def result(pending: AsyncResult[Any]) -> Any:
     return pending.get(timeout=PATIENCE, interval=0.05)
 
 

@@ -4,7 +4,6 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkOptions = checkOptions;
 exports.integer = integer;
 exports.text = text;
-exports.wellFormed = wellFormed;
 exports.optional = optional;
 const node_util_1 = require("node:util");
 const FLOWS = "there are no flows; add the next job from the processor";
@@ -49,14 +48,11 @@ function integer(name, value, min, max = Number.MAX_SAFE_INTEGER) {
     const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
     throw new RangeError(`${name} must be an integer ${range}, not ${(0, node_util_1.inspect)(value)}`);
 }
+/** Replaces halves of surrogate pairs. They are not UTF-8, so a node would reject the whole request. */
 function text(name, value) {
     if (typeof value === "string" && value !== "")
-        return wellFormed(value);
+        return value.toWellFormed();
     throw new TypeError(`${name} must be a string that is not empty, not ${(0, node_util_1.inspect)(value)}`);
-}
-/** Replaces halves of surrogate pairs. They are not UTF-8, so a node would reject the whole request. */
-function wellFormed(value) {
-    return value.replace(/\p{Surrogate}/gu, "\ufffd");
 }
 /** Applies `check` to a value that is given. */
 function optional(value, check) {

@@ -59,7 +59,7 @@ async function unless(statuses, request) {
 /** JavaScript can throw any value. */
 function toError(thrown) {
     // Under Jest, the errors of Node itself have another `Error`.
-    if (thrown instanceof Error || node_util_1.types.isNativeError(thrown))
+    if (thrown instanceof Error || Error.isError(thrown))
         return thrown;
     return new Error(typeof thrown === "string" ? thrown : (0, node_util_1.inspect)(thrown), { cause: thrown });
 }

@@ -74,7 +74,7 @@ class Exchange {
                 resolve();
     }
     #isIdle() {
-        const isSettled = [...this.#outboxes.values()].every((outbox) => outbox.size === 0);
+        const isSettled = this.#outboxes.values().every((outbox) => outbox.size === 0);
         return this.#intake !== "taking" && !this.#lost && this.#running.size === 0 && isSettled;
     }
     #beginTake() {
@@ -193,9 +193,7 @@ class Exchange {
         outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until, settle });
     }
     #outbox(issuer) {
-        const outbox = this.#outboxes.get(issuer) ?? new outbox_js_1.Outbox(issuer);
-        this.#outboxes.set(issuer, outbox);
-        return outbox;
+        return this.#outboxes.getOrInsertComputed(issuer, () => new outbox_js_1.Outbox(issuer));
     }
 }
 exports.Exchange = Exchange;

@@ -22,7 +22,7 @@ function encodeJob(name, data, options) {
         throw new TypeError("a job's name must be a string");
     return {
         value: JSON.stringify(data) ?? "{}",
-        headers: [{ key: NAME, value: (0, check_js_1.wellFormed)(name) }],
+        headers: [{ key: NAME, value: name.toWellFormed() }],
         key: (0, check_js_1.optional)(options.group, (group) => idOf("group", group)),
         unique: uniqueId(options),
         delay_ms: (0, check_js_1.optional)(options.delay, delayMs) || undefined,

@@ -20,7 +20,7 @@ class WorkLoop {
     #pause;
     #closing;
     #isDrained = false;
-    #endRun = () => { };
+    #ended = Promise.withResolvers();
     constructor(api, worker, { run, name, recreates }) {
         this.#api = api;
         this.#reporter = new reporter_js_1.Reporter(worker, `worker of ${api.topic}`);
@@ -53,9 +53,7 @@ class WorkLoop {
         void this.#start();
         // A paused worker has no request in flight that would keep the process alive.
         const keepAlive = setInterval(() => { }, 2 ** 30);
-        await new Promise((resolve) => {
-            this.#endRun = resolve;
-        });
+        await this.#ended.promise;
         clearInterval(keepAlive);
     }
     async pause(doNotWaitActive) {
@@ -118,7 +116,7 @@ class WorkLoop {
         this.#phase = "closed";
         this.#api.cluster.close();
         this.notify("closed");
-        this.#endRun();
+        this.#ended.resolve();
     }
 }
 exports.WorkLoop = WorkLoop;

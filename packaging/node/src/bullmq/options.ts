@@ -2,7 +2,7 @@
 //
 // Stored format: the header `bullmq` has a `Label` as JSON, and `name` the job's name.
 
-import { integer, optional, text, wellFormed } from "../check.js";
+import { integer, optional, text } from "../check.js";
 import { delayMs, headerValue } from "../job-options.js";
 import type * as wire from "../wire.js";
 import type { Ending } from "./notes.js";
@@ -139,7 +139,7 @@ export function encodeJob(name: string, data: unknown, label: Label): wire.NewJo
   return {
     value,
     headers: [
-      { key: "name", value: wellFormed(name) },
+      { key: "name", value: name.toWellFormed() },
       { key: LABEL, value: JSON.stringify(label) },
     ],
     key: optional(opts.group, ({ id }) => text("group.id", String(id))),

@@ -51,6 +51,16 @@ export class QueueEvents<Result = Untyped> extends QueueBase<QueueEventsListener
     if (options.autorun ?? true) void this.run();
   }
 
+  /** Node's own declaration accepts any name, so a missing event would compile. */
+  override on<Event extends string | symbol>(
+    event: Event & keyof QueueEventsListener,
+    listener: (
+      ...values: Event extends keyof QueueEventsListener ? QueueEventsListener<Result>[Event] : Untyped
+    ) => void,
+  ): this {
+    return super.on(event, listener as never);
+  }
+
   /** Resolves once it would miss no later event. */
   async waitUntilReady(): Promise<void> {
     await (this.#running ? this.#feed.start() : this.#store.api.ready());

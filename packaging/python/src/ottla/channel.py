@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from queue import Empty
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from amqp.exceptions import NotFound
 from amqp.protocol import queue_declare_ok_t
@@ -23,9 +23,7 @@ from .errors import RejectedError, UnavailableError
 from .names import broadcast_topic, queue_topic
 from .queues import Verdict
 from .worker import Worker
-
-if TYPE_CHECKING:
-    from .transport import Transport
+lazy from .transport import Transport
 
 logger = logging.getLogger(__name__)
 
@@ -39,7 +37,7 @@ class _RetriedTag(str):
 class Channel(virtual.Channel):
     """Its `Worker` tracks the unacknowledged messages, in place of kombu's `QoS`."""
 
-    def __init__(self, connection: "Transport", **kwargs: Any) -> None:
+    def __init__(self, connection: Transport, **kwargs: Any) -> None:
         super().__init__(connection, **kwargs)
         self._session = connection.session
         self._settings = self._session.settings

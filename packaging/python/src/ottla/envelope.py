@@ -65,7 +65,7 @@ def _time_of(message: Message, header: str) -> float | None:
         time = datetime.fromisoformat(text)
         # Celery's workers read a time without a zone as UTC.
         return time.replace(tzinfo=time.tzinfo or UTC).timestamp()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         # The worker reports a malformed one.
         return None
 
@@ -74,6 +74,6 @@ def _priority(message: Message, steps: tuple[int, ...]) -> int:
     """As on Redis: 0 goes first, 9 last, and a number counts as the step at or below it."""
     try:
         priority = min(int(message["properties"].get("priority") or 0), 9)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return 0
     return priority and max((step for step in steps if step <= priority), default=0)

@@ -73,7 +73,7 @@ function encodeJob(name, data, label) {
     return {
         value,
         headers: [
-            { key: "name", value: (0, check_js_1.wellFormed)(name) },
+            { key: "name", value: name.toWellFormed() },
             { key: LABEL, value: JSON.stringify(label) },
         ],
         key: (0, check_js_1.optional)(opts.group, ({ id }) => (0, check_js_1.text)("group.id", String(id))),

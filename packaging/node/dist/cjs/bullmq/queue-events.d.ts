@@ -34,6 +34,8 @@ export declare class QueueEvents<Result = Untyped> extends QueueBase<QueueEvents
     #private;
     readonly opts: QueueEventsOptions;
     constructor(name: string, options?: QueueEventsOptions);
+    /** Node's own declaration accepts any name, so a missing event would compile. */
+    on<Event extends string | symbol>(event: Event & keyof QueueEventsListener, listener: (...values: Event extends keyof QueueEventsListener ? QueueEventsListener<Result>[Event] : Untyped) => void): this;
     /** Resolves once it would miss no later event. */
     waitUntilReady(): Promise<void>;
     /** Starts one that has `autorun: false`. Resolves when it is closed. */

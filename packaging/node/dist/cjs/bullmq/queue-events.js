@@ -29,6 +29,10 @@ class QueueEvents extends base_js_1.QueueBase {
         if (options.autorun ?? true)
             void this.run();
     }
+    /** Node's own declaration accepts any name, so a missing event would compile. */
+    on(event, listener) {
+        return super.on(event, listener);
+    }
     /** Resolves once it would miss no later event. */
     async waitUntilReady() {
         await (this.#running ? this.#feed.start() : this.#store.api.ready());

@@ -8,65 +8,32 @@ use ottla_admin::text::span;
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::live;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{empty, or_dash, text, unresponsive};
 
-const COLUMNS: [Column<ClientConnection>; 7] = [
-    Column {
-        key: "client",
-        label: "Client id",
-        class: "name",
-        order: |one, other| one.client_id.cmp(&other.client_id),
-        cell: |client, _| or_dash(client.client_id.as_deref().map(text::name)),
-    },
-    Column {
-        key: "software",
-        label: "Library",
-        class: "name wide",
-        order: |one, other| one.software.cmp(&other.software),
-        cell: |client, _| or_dash(client.software.as_deref().map(text::name)),
-    },
-    Column {
-        key: "principal",
-        label: "Principal",
-        class: "name wide",
-        order: |one, other| one.principal.cmp(&other.principal),
-        cell: |client, _| text::name(&client.principal),
-    },
-    Column {
-        key: "address",
-        label: "Address",
-        class: "mono",
-        order: |one, other| one.address.cmp(&other.address),
-        cell: |client, _| html! { (client.address) },
-    },
-    Column {
-        key: "broker",
-        label: "Broker",
-        class: "wide",
-        order: |one, other| one.broker.cmp(&other.broker),
-        cell: |client, _| html! { (client.broker) },
-    },
-    Column {
-        key: "listener",
-        label: "Listener",
-        class: "wide",
-        order: |one, other| one.listener.cmp(&other.listener),
-        cell: |client, _| html! { (client.listener) },
-    },
-    Column {
-        key: "connected",
-        label: "Connected",
-        class: "number",
-        order: |one, other| highest_first(one.connected_seconds, other.connected_seconds),
-        cell: |client, _| html! { (span(client.connected_seconds as f64)) },
-    },
-];
+type Column = list::Column<ClientConnection>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("client", "Client id", |it, _| or_dash(it.client_id.as_deref().map(text::name)))
+            .ascending(|it| &it.client_id)
+            .class("name"),
+        Column::new("software", "Library", |it, _| or_dash(it.software.as_deref().map(text::name)))
+            .ascending(|it| &it.software)
+            .class("name")
+            .wide(),
+        Column::name("principal", "Principal", |it| &it.principal).wide(),
+        Column::new("address", "Address", |it, _| html! { (it.address) }).ascending(|it| &it.address).class("mono"),
+        Column::new("broker", "Broker", |it, _| html! { (it.broker) }).ascending(|it| &it.broker).wide(),
+        Column::new("listener", "Listener", |it, _| html! { (it.listener) }).ascending(|it| &it.listener).wide(),
+        Column::number("connected", "Connected", |it| it.connected_seconds, |seconds| span(seconds as f64)),
+    ]
+}
 
 pub(crate) async fn list(call: Call) -> Result<Response> {
     let clients = call.views().list_clients().await?;
     let is_empty = clients.items.is_empty();
-    let listed = Listed::new(&call, &COLUMNS, clients.items, |client| {
+    let listed = Listed::new(&call, columns(), clients.items, |client| {
         client
             .client_id
             .iter()

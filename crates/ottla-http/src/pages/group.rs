@@ -14,7 +14,7 @@ use crate::error::Result;
 use crate::html::chart::{Chart, Series};
 use crate::html::layout::live;
 use crate::html::links::encode;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, count, notice, or_dash, retention_badge, seconds, sentence, table, text, tile};
 
 /// The time between two samples of the lag. The curve has only changes, so a value has held until this long before the next point.
@@ -23,71 +23,33 @@ const SAMPLE_MS: i64 = 10_000;
 /// A partition with the id of its group, and the client id of its consumer.
 type Row = (PartitionLag, String, Option<String>);
 
-const COLUMNS: [Column<Row>; 8] = [
-    Column {
-        key: "partition",
-        label: "Partition",
-        class: "name",
-        order: |one, other| one.0.name.cmp(&other.0.name),
-        cell: |(partition, ..), call| {
+type Column = list::Column<Row>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("partition", "Partition", |(partition, ..), call| {
             let from =
                 partition.committed_offset.map_or_else(|| "beginning".to_owned(), |offset| offset.max(0).to_string());
             let url = call
                 .links()
                 .topic(&partition.name.topic, &format!("/records?partition={}&from={from}", partition.name.partition));
-            html! { a href=(url) title="Show the unread records" { (text::line(partition.name.to_string())) } (retention_badge(&partition.delay)) }
-        },
-    },
-    Column {
-        key: "client",
-        label: "Consumer",
-        class: "name wide",
-        order: |one, other| one.2.cmp(&other.2),
-        cell: |(.., client_id), _| or_dash(client_id.as_deref().map(text::name)),
-    },
-    Column {
-        key: "committed",
-        label: "Committed",
-        class: "number wide",
-        order: |one, other| highest_first(one.0.committed_offset, other.0.committed_offset),
-        cell: |(partition, ..), _| or_dash(partition.committed_offset),
-    },
-    Column {
-        key: "end",
-        label: "End offset",
-        class: "number wide",
-        order: |one, other| highest_first(one.0.end_offset, other.0.end_offset),
-        cell: |(partition, ..), _| or_dash(partition.end_offset),
-    },
-    Column {
-        key: "lag",
-        label: "Lag",
-        class: "number",
-        order: |one, other| highest_first(one.0.lag, other.0.lag),
-        cell: |(partition, ..), _| or_dash(partition.lag.map(count)),
-    },
-    Column {
-        key: "behind",
-        label: "Behind",
-        class: "number",
-        order: |one, other| highest_first(one.0.delay.lag_seconds, other.0.delay.lag_seconds),
-        cell: |(partition, ..), _| seconds(partition.delay.lag_seconds),
-    },
-    Column {
-        key: "latency",
-        label: "Processing latency",
-        class: "number wide",
-        order: |one, other| {
-            highest_first(one.0.delay.processing_latency_seconds, other.0.delay.processing_latency_seconds)
-        },
-        cell: |(partition, ..), _| seconds(partition.delay.processing_latency_seconds),
-    },
-    Column {
-        key: "next",
-        label: "Next record",
-        class: "number",
-        order: |one, other| highest_first(has_unread(&one.0), has_unread(&other.0)),
-        cell: |(partition @ PartitionLag { name, .. }, group, _), call| {
+            html! {
+                a href=(url) title="Show the unread records" { (text::line(partition.name.to_string())) }
+                (retention_badge(&partition.delay))
+            }
+        })
+        .ascending(|(partition, ..)| &partition.name)
+        .class("name"),
+        Column::new("client", "Consumer", |(.., client_id), _| or_dash(client_id.as_deref().map(text::name)))
+            .ascending(|(.., client_id)| client_id)
+            .class("name")
+            .wide(),
+        Column::number("committed", "Committed", |(it, ..)| it.committed_offset, or_dash).wide(),
+        Column::number("end", "End offset", |(it, ..)| it.end_offset, or_dash).wide(),
+        Column::number("lag", "Lag", |(it, ..)| it.lag, |lag| or_dash(lag.map(count))),
+        Column::number("behind", "Behind", |(it, ..)| it.delay.lag_seconds, seconds),
+        Column::number("latency", "Processing latency", |(it, ..)| it.delay.processing_latency_seconds, seconds).wide(),
+        Column::new("next", "Next record", |(partition @ PartitionLag { name, .. }, group, _), call| {
             let url = format!(
                 "{}&topic={}&partition={}",
                 call.links().group(group, "/skip"),
@@ -95,9 +57,10 @@ const COLUMNS: [Column<Row>; 8] = [
                 name.partition
             );
             html! { @if has_unread(partition) { (call.action("small", "Skip", url)) } }
-        },
-    },
-];
+        })
+        .numeric(|(partition, ..)| has_unread(partition)),
+    ]
+}
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
     let mut group = call.views().describe_group(&super::id(&call)?).await?;
@@ -109,7 +72,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
         (partition, group.group.clone(), client_id)
     }));
     let has_offsets = !rows.is_empty();
-    let partitions = Listed::new(&call, &COLUMNS, rows, |_| Vec::new())?;
+    let partitions = Listed::new(&call, columns(), rows, |_| Vec::new())?;
     let reset = call.action("", "Reset offsets", call.links().group(&group.group, "/reset"));
     let tools = html! { (reset) (delete(&call, &group)) };
     Ok(call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).with_tools(tools).render(live(html! {

@@ -8,65 +8,37 @@ use ottla_admin::text::first_few;
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::live;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, badge, count, empty, or_dash, retention_badge, seconds, text, unresponsive};
 
-const COLUMNS: [Column<GroupSummary>; 7] = [
-    Column {
-        key: "group",
-        label: "Group",
-        class: "name",
-        order: |one, other| one.group.cmp(&other.group),
-        cell: |group, call| html! { a href=(call.links().group(&group.group, "")) { (text::name(&group.group)) } (retention_badge(&group.delay)) },
-    },
-    Column {
-        key: "state",
-        label: "State",
-        class: "wide",
-        order: |one, other| one.state.cmp(&other.state),
-        cell: |group, _| state(&group.state),
-    },
-    Column {
-        key: "topics",
-        label: "Topics",
-        class: "name wide",
-        order: |one, other| one.topics.cmp(&other.topics),
-        cell: |group, _| html! { (first_few(&group.topics)) },
-    },
-    Column {
-        key: "members",
-        label: "Members",
-        class: "number wide",
-        order: |one, other| highest_first(one.members, other.members),
-        cell: |group, _| html! { (count(group.members)) },
-    },
-    Column {
-        key: "lag",
-        label: "Lag",
-        class: "number",
-        order: |one, other| highest_first(one.lag, other.lag),
-        cell: |group, _| or_dash(group.lag.map(count)),
-    },
-    Column {
-        key: "behind",
-        label: "Behind",
-        class: "number",
-        order: |one, other| highest_first(one.delay.lag_seconds, other.delay.lag_seconds),
-        cell: |group, _| seconds(group.delay.lag_seconds),
-    },
-    Column {
-        key: "latency",
-        label: "Processing latency",
-        class: "number wide",
-        order: |one, other| highest_first(one.delay.processing_latency_seconds, other.delay.processing_latency_seconds),
-        cell: |group, _| seconds(group.delay.processing_latency_seconds),
-    },
-];
+type Column = list::Column<GroupSummary>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("group", "Group", |it, call| {
+            html! {
+                a href=(call.links().group(&it.group, "")) { (text::name(&it.group)) }
+                (retention_badge(&it.delay))
+            }
+        })
+        .ascending(|it| &it.group)
+        .class("name"),
+        Column::new("state", "State", |it, _| state(&it.state)).ascending(|it| &it.state).wide(),
+        Column::new("topics", "Topics", |it, _| html! { (first_few(&it.topics)) })
+            .ascending(|it| &it.topics)
+            .class("name")
+            .wide(),
+        Column::number("members", "Members", |it| it.members, count).wide(),
+        Column::number("lag", "Lag", |it| it.lag, |lag| or_dash(lag.map(count))),
+        Column::number("behind", "Behind", |it| it.delay.lag_seconds, seconds),
+        Column::number("latency", "Processing latency", |it| it.delay.processing_latency_seconds, seconds).wide(),
+    ]
+}
 
 pub(crate) async fn list(call: Call) -> Result<Response> {
     let groups = call.views().summarize_groups().await?;
     let is_empty = groups.items.is_empty();
-    let listed = Listed::new(&call, &COLUMNS, groups.items, |it| {
+    let listed = Listed::new(&call, columns(), groups.items, |it| {
         [&it.group].into_iter().chain(&it.topics).map(String::as_str).collect()
     })?;
     let advice = html! {

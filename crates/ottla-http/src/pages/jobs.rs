@@ -1,5 +1,7 @@
 //! The open and the dead jobs of a queue. Each links to its page.
 
+use std::convert::identity;
+
 use axum::response::Response;
 use maud::{Html, html};
 use ottla_admin::queues::{DeadJob, DeadPage, JobState, OpenJob, QueueName};
@@ -11,70 +13,50 @@ use crate::api::queues::{OPEN_JOBS_MAX, dead_page};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::links::with_query;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{count, empty, or_dash, seconds, table, text, timestamp, value};
 
 /// The bytes that are read of a letter. The broker's headers, which say why the job is dead, come after the job's own.
 const LETTER_BYTES_MAX: usize = 16 << 10;
 
-const COLUMNS: [Column<OpenJob>; 6] = [
-    Column {
-        key: "job",
-        label: "Job",
-        class: "",
-        order: |one, other| (one.partition, one.offset).cmp(&(other.partition, other.offset)),
-        cell: |job, call| or_dash(call.queue().ok().map(|name| link(call, &name, job.partition, job.offset))),
-    },
-    Column {
-        key: "state",
-        label: "State",
-        class: "",
-        order: |one, other| one.state.to_string().cmp(&other.state.to_string()),
-        cell: |job, _| state_badge(job.state),
-    },
-    Column {
-        key: "attempts",
-        label: "Attempts",
-        class: "number",
-        order: |one, other| highest_first(one.attempts, other.attempts),
-        cell: |job, _| html! { (job.attempts) },
-    },
-    Column {
-        key: "worker",
-        label: "Worker",
-        class: "name wide",
-        order: |one, other| one.member_id.cmp(&other.member_id),
-        cell: |job, _| html! { span.mono { (or_dash(job.member_id.as_deref().map(text::name))) } },
-    },
-    Column {
-        key: "until",
-        label: "Lock or backoff ends in",
-        class: "number wide",
-        order: |one, other| highest_first(one.until, other.until),
-        cell: |job, call| {
+type Column = list::Column<OpenJob>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("job", "Job", |job, call| {
+            or_dash(call.queue().ok().map(|name| link(call, &name, job.partition, job.offset)))
+        })
+        .order(|one, other| (one.partition, one.offset).cmp(&(other.partition, other.offset))),
+        Column::new("state", "State", |job, _| state_badge(job.state))
+            .order(|one, other| one.state.to_string().cmp(&other.state.to_string())),
+        Column::number("attempts", "Attempts", |job| job.attempts, identity),
+        Column::new("worker", "Worker", |job, _| {
+            html! { span.mono { (or_dash(job.member_id.as_deref().map(text::name))) } }
+        })
+        .ascending(|job| &job.member_id)
+        .class("name")
+        .wide(),
+        Column::new("until", "Lock or backoff ends in", |job, call| {
             seconds(job.until.map(|until| until.saturating_sub(call.console.now().0).max(0) as f64 / 1000.0))
-        },
-    },
-    Column {
-        key: "action",
-        label: "Action",
-        class: "number",
-        order: |one, other| highest_first(one.state == JobState::Retrying, other.state == JobState::Retrying),
-        cell: |job, call| match call.queue() {
+        })
+        .numeric(|job| job.until)
+        .wide(),
+        Column::new("action", "Action", |job, call| match call.queue() {
             Ok(name) if job.state == JobState::Retrying => {
                 button(call, &name, "Retry", "/retry", job.partition, job.offset)
             }
             _ => html! {},
-        },
-    },
-];
+        })
+        .numeric(|job| job.state == JobState::Retrying),
+    ]
+}
 
 pub(crate) async fn open(call: Call) -> Result<Response> {
     let name = call.queue()?;
     let (queue, jobs) =
         tokio::try_join!(call.views().describe_queue(&name), call.views().open_jobs(&name, OPEN_JOBS_MAX))?;
     let (listed, retrying) = (jobs.len(), queue.summary.jobs.retrying);
-    let jobs = Listed::new(&call, &COLUMNS, jobs, |_| Vec::new())?;
+    let jobs = Listed::new(&call, columns(), jobs, |_| Vec::new())?;
     let advice = html! { p { "A job is listed here from its first delivery until it is finished." } };
     let content = html! {
         (unavailable(&queue.summary.unavailable_partitions))

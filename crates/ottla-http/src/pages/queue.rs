@@ -1,5 +1,7 @@
 //! The page of one queue: its jobs by state, their attempts and processing latency, its partitions, members and settings.
 
+use std::convert::identity;
+
 use axum::response::Response;
 use maud::{Html, html};
 use ottla_admin::queues::{
@@ -7,13 +9,13 @@ use ottla_admin::queues::{
 };
 use ottla_admin::text::{counted, first_few, span};
 
-use super::queues::{oldest, oldest_first};
+use super::queues::{oldest, seniority};
 use crate::api::queues::{TimeBucket, time_buckets};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::{Layout, live, tabs};
 use crate::html::links::encode;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, count, notice, or_dash, seconds, sentence, table, text, tile, timestamp};
 
 /// The pages of a queue, each with the end of its path.
@@ -27,61 +29,27 @@ const TABS: [(&str, &str); 7] = [
     ("Schedules", "/schedules"),
 ];
 
-const COLUMNS: [Column<QueuePartition>; 7] = [
-    Column {
-        key: "partition",
-        label: "Partition",
-        class: "name",
-        order: |one, other| one.partition.cmp(&other.partition),
-        cell: |QueuePartition { partition, start_offset, .. }, call| {
+type Column = list::Column<QueuePartition>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("partition", "Partition", |QueuePartition { partition, start_offset, .. }, call| {
             let url =
                 call.links().topic(call.param("topic"), &format!("/records?partition={partition}&from={start_offset}"));
             html! { a href=(url) title="Show the records from the first unfinished job on" { (partition) } }
-        },
-    },
-    Column {
-        key: "waiting",
-        label: "Waiting",
-        class: "number",
-        order: |one, other| highest_first(one.jobs.waiting, other.jobs.waiting),
-        cell: |partition, _| html! { (count(partition.jobs.waiting)) },
-    },
-    Column {
-        key: "active",
-        label: "Active",
-        class: "number",
-        order: |one, other| highest_first(one.jobs.active, other.jobs.active),
-        cell: |partition, _| html! { (count(partition.jobs.active)) },
-    },
-    Column {
-        key: "delayed",
-        label: "Delayed",
-        class: "number wide",
-        order: |one, other| highest_first(one.jobs.delayed, other.jobs.delayed),
-        cell: |partition, _| html! { (count(partition.jobs.delayed)) },
-    },
-    Column {
-        key: "retrying",
-        label: "Retrying",
-        class: "number wide",
-        order: |one, other| highest_first(one.jobs.retrying, other.jobs.retrying),
-        cell: |partition, _| html! { (count(partition.jobs.retrying)) },
-    },
-    Column {
-        key: "oldest",
-        label: "Oldest waiting",
-        class: "number wide",
-        order: |one, other| oldest_first(&one.jobs, &other.jobs),
-        cell: |partition, call| oldest(call, &partition.jobs),
-    },
-    Column {
-        key: "end",
-        label: "End offset",
-        class: "number wide",
-        order: |one, other| highest_first(one.end_offset, other.end_offset),
-        cell: |partition, _| html! { (partition.end_offset) },
-    },
-];
+        })
+        .ascending(|it| &it.partition)
+        .class("name"),
+        Column::number("waiting", "Waiting", |it| it.jobs.waiting, count),
+        Column::number("active", "Active", |it| it.jobs.active, count),
+        Column::number("delayed", "Delayed", |it| it.jobs.delayed, count).wide(),
+        Column::number("retrying", "Retrying", |it| it.jobs.retrying, count).wide(),
+        Column::new("oldest", "Oldest waiting", |it, call| oldest(call, &it.jobs))
+            .numeric(|it| seniority(&it.jobs))
+            .wide(),
+        Column::number("end", "End offset", |it| it.end_offset, identity).wide(),
+    ]
+}
 
 /// The name of a queue in a heading.
 pub(super) fn title(name: &QueueName) -> String {
@@ -122,7 +90,7 @@ fn tools(call: &Call, QueueSummary { name, paused, .. }: &QueueSummary) -> Html 
 pub(crate) async fn page(call: Call) -> Result<Response> {
     let QueueDescription { summary, settings, held_back, totals, partitions, members, http_workers } =
         call.views().describe_queue(&call.queue()?).await?;
-    let (partitions, jobs) = (Listed::new(&call, &COLUMNS, partitions, |_| Vec::new())?, &summary.jobs);
+    let (partitions, jobs) = (Listed::new(&call, columns(), partitions, |_| Vec::new())?, &summary.jobs);
     let linked =
         |rest, number: u64| html! { a href=(call.links().queue(&summary.name, rest, &[])) { (count(number)) } };
     let content = html! {

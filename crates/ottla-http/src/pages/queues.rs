@@ -1,5 +1,7 @@
 //! The list of queues.
 
+use std::cmp::Reverse;
+
 use axum::response::Response;
 use maud::{Html, html};
 use ottla_admin::queues::{JobCounts, QueueSummary};
@@ -7,79 +9,48 @@ use ottla_admin::queues::{JobCounts, QueueSummary};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::live;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, badge, count, empty, or_dash, seconds, text};
 
-const COLUMNS: [Column<QueueSummary>; 7] = [
-    Column {
-        key: "queue",
-        label: "Queue",
-        class: "name",
-        order: |one, other| one.name.cmp(&other.name),
-        cell: |QueueSummary { name, paused, unavailable_partitions, .. }, call| {
+type Column = list::Column<QueueSummary>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("queue", "Queue", |QueueSummary { name, paused, unavailable_partitions, .. }, call| {
             html! {
                 a href=(call.links().queue(name, "", &[])) {
                     (text::name(&name.topic))
                     @if name.group != name.topic { " " span.faint { "for " (text::name(&name.group)) } }
                 }
                 @if *paused == Some(true) { " " (badge(Tone::Warning, "paused")) }
-                @if !unavailable_partitions.is_empty() { " " (badge(Tone::Bad, format!("{} unavailable", unavailable_partitions.len()))) }
+                @if !unavailable_partitions.is_empty() {
+                    " " (badge(Tone::Bad, format!("{} unavailable", unavailable_partitions.len())))
+                }
             }
-        },
-    },
-    Column {
-        key: "waiting",
-        label: "Waiting",
-        class: "number",
-        order: |one, other| highest_first(one.jobs.waiting, other.jobs.waiting),
-        cell: |queue, _| html! { (count(queue.jobs.waiting)) },
-    },
-    Column {
-        key: "active",
-        label: "Active",
-        class: "number",
-        order: |one, other| highest_first(one.jobs.active, other.jobs.active),
-        cell: |queue, _| html! { (count(queue.jobs.active)) },
-    },
-    Column {
-        key: "delayed",
-        label: "Delayed",
-        class: "number wide",
-        order: |one, other| highest_first(one.jobs.delayed, other.jobs.delayed),
-        cell: |queue, _| html! { (count(queue.jobs.delayed)) },
-    },
-    Column {
-        key: "retrying",
-        label: "Retrying",
-        class: "number wide",
-        order: |one, other| highest_first(one.jobs.retrying, other.jobs.retrying),
-        cell: |queue, _| html! { (count(queue.jobs.retrying)) },
-    },
-    Column {
-        key: "dead",
-        label: "Dead",
-        class: "number",
-        order: |one, other| highest_first(one.dead, other.dead),
-        cell: |queue, call| match queue.dead {
+        })
+        .ascending(|it| &it.name)
+        .class("name"),
+        Column::number("waiting", "Waiting", |it| it.jobs.waiting, count),
+        Column::number("active", "Active", |it| it.jobs.active, count),
+        Column::number("delayed", "Delayed", |it| it.jobs.delayed, count).wide(),
+        Column::number("retrying", "Retrying", |it| it.jobs.retrying, count).wide(),
+        Column::new("dead", "Dead", |it, call| match it.dead {
             Some(dead @ 1..) => {
-                html! { a href=(call.links().queue(&queue.name, "/dead", &[])) { (badge(Tone::Bad, count(dead))) } }
+                html! { a href=(call.links().queue(&it.name, "/dead", &[])) { (badge(Tone::Bad, count(dead))) } }
             }
             dead => or_dash(dead),
-        },
-    },
-    Column {
-        key: "oldest",
-        label: "Oldest waiting",
-        class: "number wide",
-        order: |one, other| oldest_first(&one.jobs, &other.jobs),
-        cell: |queue, call| oldest(call, &queue.jobs),
-    },
-];
+        })
+        .numeric(|it| it.dead),
+        Column::new("oldest", "Oldest waiting", |it, call| oldest(call, &it.jobs))
+            .numeric(|it| seniority(&it.jobs))
+            .wide(),
+    ]
+}
 
 pub(crate) async fn list(call: Call) -> Result<Response> {
     let queues = call.views().list_queues().await?;
     let is_empty = queues.is_empty();
-    let listed = Listed::new(&call, &COLUMNS, queues, |it| vec![&it.name.topic, &it.name.group])?;
+    let listed = Listed::new(&call, columns(), queues, |it| vec![&it.name.topic, &it.name.group])?;
     let advice = html! {
         p { "A queue is a topic whose records are jobs, which workers acknowledge one by one:" }
         pre { code { "ottla queue create emails" } }
@@ -95,7 +66,7 @@ pub(super) fn oldest(call: &Call, jobs: &JobCounts) -> Html {
     seconds(jobs.oldest_waiting_timestamp.map(age))
 }
 
-pub(super) fn oldest_first(one: &JobCounts, other: &JobCounts) -> std::cmp::Ordering {
-    let since = |jobs: &JobCounts| jobs.oldest_waiting_timestamp.unwrap_or(i64::MAX);
-    since(one).cmp(&since(other))
+/// Grows with the age of the oldest waiting job.
+pub(super) fn seniority(jobs: &JobCounts) -> Reverse<i64> {
+    Reverse(jobs.oldest_waiting_timestamp.unwrap_or(i64::MAX))
 }

@@ -1,11 +1,12 @@
 //! The table of a topic's readers: groups, queues and Redis groups.
 
+use std::cmp::Reverse;
+
 use maud::{Html, html};
 use ottla_admin::queues::QueueName;
 use ottla_admin::reports::{Reader, ReaderKind};
 
 use crate::call::Call;
-use crate::html::list::highest_first;
 use crate::html::{count, or_dash, retention_badge, seconds, table, text};
 
 /// The most readers that are listed.
@@ -14,7 +15,7 @@ const READERS_MAX: usize = 100;
 /// The `readers` of a topic with `partition_count` partitions, those with the most lag first.
 pub(super) fn list(call: &Call, readers: &[Reader], partition_count: usize) -> Html {
     let mut readers = Vec::from_iter(readers);
-    readers.sort_by(|one, other| highest_first(one.lag, other.lag));
+    readers.sort_by_key(|reader| Reverse(reader.lag));
     let head = html! {
         th { "Reader" } th { "Kind" } th.number.wide { "Members" } th.number { "Lag" } th.number { "Behind" }
         th.number.wide { "Processing latency" }

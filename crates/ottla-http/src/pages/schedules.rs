@@ -12,76 +12,52 @@ use super::queue::frame;
 use super::record;
 use crate::call::Call;
 use crate::error::Result;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{empty, exact_span, or_dash, text, tile, timestamp, value};
 
-const COLUMNS: [Column<ScheduleDescription>; 7] = [
-    Column {
-        key: "name",
-        label: "Schedule",
-        class: "name",
-        order: |one, other| one.name.cmp(&other.name),
-        cell: |schedule, _| text::name(&schedule.name),
-    },
-    Column {
-        key: "timing",
-        label: "Ticks",
-        class: "name",
-        order: |one, other| (&one.cron, one.every_ms).cmp(&(&other.cron, other.every_ms)),
-        cell: |schedule, _| timing(schedule),
-    },
-    Column {
-        key: "value",
-        label: "Value",
-        class: "name wide",
-        order: |one, other| one.value.cmp(&other.value),
-        cell: |schedule, _| html! { span.mono { (value::preview(Some(&part(&schedule.value)), None)) } },
-    },
-    Column {
-        key: "owner",
-        label: "Owner",
-        class: "name wide",
-        order: |one, other| one.owner.cmp(&other.owner),
-        cell: |schedule, _| text::name(&schedule.owner_in_words()),
-    },
-    Column {
-        key: "next",
-        label: "Next tick (UTC)",
-        class: "wide",
-        order: |one, other| one.next_tick.unwrap_or(i64::MAX).cmp(&other.next_tick.unwrap_or(i64::MAX)),
-        cell: |schedule, _| or_dash(schedule.next_tick.map(timestamp)),
-    },
-    Column {
-        key: "last",
-        label: "Last job (UTC)",
-        class: "number wide",
-        order: |one, other| highest_first(one.last_tick, other.last_tick),
-        cell: |schedule, call| match (call.queue(), &schedule.last_job, schedule.last_tick) {
+type Column = list::Column<ScheduleDescription>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::name("name", "Schedule", |it| &it.name),
+        Column::new("timing", "Ticks", |it, _| timing(it))
+            .order(|one, other| (&one.cron, one.every_ms).cmp(&(&other.cron, other.every_ms)))
+            .class("name"),
+        Column::new("value", "Value", |it, _| html! { span.mono { (value::preview(Some(&part(&it.value)), None)) } })
+            .ascending(|it| &it.value)
+            .class("name")
+            .wide(),
+        Column::new("owner", "Owner", |it, _| text::name(&it.owner_in_words()))
+            .ascending(|it| &it.owner)
+            .class("name")
+            .wide(),
+        Column::new("next", "Next tick (UTC)", |it, _| or_dash(it.next_tick.map(timestamp)))
+            .order(|one, other| one.next_tick.unwrap_or(i64::MAX).cmp(&other.next_tick.unwrap_or(i64::MAX)))
+            .wide(),
+        Column::new("last", "Last job (UTC)", |it, call| match (call.queue(), &it.last_job, it.last_tick) {
             (Ok(name), Some(id), Some(tick)) => {
                 html! { a href=(call.links().queue(&name, "/job", &[("id", id.to_string())])) { (timestamp(tick)) } }
             }
             _ => or_dash(None::<&str>),
-        },
-    },
-    Column {
-        key: "action",
-        label: "Action",
-        class: "number",
-        order: |one, other| one.name.cmp(&other.name),
-        cell: |schedule, call| match call.queue() {
+        })
+        .numeric(|it| it.last_tick)
+        .wide(),
+        Column::new("action", "Action", |it, call| match call.queue() {
             Ok(name) => {
-                let url = call.links().queue(&name, "/schedules/delete", &[("name", schedule.name.clone())]);
+                let url = call.links().queue(&name, "/schedules/delete", &[("name", it.name.clone())]);
                 call.action("small", "Delete", url)
             }
             Err(_) => html! {},
-        },
-    },
-];
+        })
+        .ascending(|it| &it.name)
+        .class("number"),
+    ]
+}
 
 pub(crate) async fn list(call: Call) -> Result<Response> {
     let name = call.queue()?;
     let (queue, schedules) = tokio::try_join!(call.views().describe_queue(&name), call.views().list_schedules(&name))?;
-    let schedules = Listed::new(&call, &COLUMNS, schedules, |schedule| vec![&schedule.name])?;
+    let schedules = Listed::new(&call, columns(), schedules, |schedule| vec![&schedule.name])?;
     let purpose = "A schedule adds a job to the queue at each of its ticks.";
     let create = call.action("", "Create schedule", call.links().queue(&name, "/schedules/create", &[]));
     let content = html! {

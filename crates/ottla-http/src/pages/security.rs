@@ -13,112 +13,100 @@ use crate::html::links::{encode, with_query};
 use crate::html::list::{Column, Listed};
 use crate::html::{Tone, badge, count, empty, text};
 
-const USERS: [Column<User>; 3] = [
-    Column {
-        key: "user",
-        label: "User",
-        class: "name",
-        order: |one, other| one.user.cmp(&other.user),
-        cell: |it, _| text::name(&it.user),
-    },
-    Column {
-        key: "mechanisms",
-        label: "Mechanisms",
-        class: "name",
-        order: |one, other| one.mechanisms.cmp(&other.mechanisms),
-        cell: |it, _| html! { @for (mechanism, iterations) in &it.mechanisms { div { (mechanism) " " span.faint { (count(iterations)) " iterations" } } } },
-    },
-    Column::actions(|it, call| {
-        let url = |path| format!("{}?name={}", call.links().to(path), encode(&it.user));
-        html! { (call.action("small", "Password", url("/users/password"))) " " (call.action("small danger", "Delete", url("/users/delete"))) }
-    }),
-];
+type UserColumn = Column<User>;
 
-const ACLS: [Column<Acl>; 6] = [
-    Column {
-        key: "principal",
-        label: "Principal",
-        class: "name",
-        order: |one, other| one.principal.cmp(&other.principal),
-        cell: |it, _| text::name(&it.principal),
-    },
-    Column {
-        key: "permission",
-        label: "Permission",
-        class: "",
-        order: |one, other| one.permission.cmp(&other.permission),
-        cell: |it, _| {
+fn user_columns() -> Vec<UserColumn> {
+    vec![
+        UserColumn::name("user", "User", |it| &it.user),
+        UserColumn::new("mechanisms", "Mechanisms", |it, _| {
+            html! {
+                @for (mechanism, iterations) in &it.mechanisms {
+                    div { (mechanism) " " span.faint { (count(iterations)) " iterations" } }
+                }
+            }
+        })
+        .ascending(|it| &it.mechanisms)
+        .class("name"),
+        UserColumn::actions(|it, call| {
+            let url = |path| format!("{}?name={}", call.links().to(path), encode(&it.user));
+            html! {
+                (call.action("small", "Password", url("/users/password"))) " "
+                (call.action("small danger", "Delete", url("/users/delete")))
+            }
+        }),
+    ]
+}
+
+type AclColumn = Column<Acl>;
+
+fn acl_columns() -> Vec<AclColumn> {
+    vec![
+        AclColumn::name("principal", "Principal", |it| &it.principal),
+        AclColumn::new("permission", "Permission", |it, _| {
             badge(if it.permission.eq_ignore_ascii_case("allow") { Tone::Good } else { Tone::Bad }, &it.permission)
-        },
-    },
-    Column {
-        key: "operation",
-        label: "Operation",
-        class: "",
-        order: |one, other| one.operation.cmp(&other.operation),
-        cell: |it, _| html! { (it.operation) },
-    },
-    Column {
-        key: "resource",
-        label: "Resource",
-        class: "name",
-        order: |one, other| (&one.resource_type, &one.resource_name).cmp(&(&other.resource_type, &other.resource_name)),
-        cell: |it, _| html! { span.faint { (it.resource_type) } " " (text::name(&it.resource_name)) " " (badge(Tone::Plain, &it.pattern_type)) },
-    },
-    Column {
-        key: "host",
-        label: "Host",
-        class: "mono",
-        order: |one, other| one.host.cmp(&other.host),
-        cell: |it, _| text::name(&it.host),
-    },
-    Column::actions(|it, call| {
-        let fields = [
-            ("principal", &it.principal),
-            ("permission", &it.permission),
-            ("operation", &it.operation),
-            ("resource_type", &it.resource_type),
-            ("resource_name", &it.resource_name),
-            ("pattern_type", &it.pattern_type),
-            ("host", &it.host),
-        ];
-        let query = with_query("", &fields.map(|(name, value)| (name, Some(value.as_str()))));
-        call.action("small danger", "Delete", call.links().to("/acls/delete") + &query)
-    }),
-];
+        })
+        .ascending(|it| &it.permission),
+        AclColumn::new("operation", "Operation", |it, _| html! { (it.operation) }).ascending(|it| &it.operation),
+        AclColumn::new("resource", "Resource", |it, _| {
+            html! {
+                span.faint { (it.resource_type) } " " (text::name(&it.resource_name))
+                " " (badge(Tone::Plain, &it.pattern_type))
+            }
+        })
+        .order(|one, other| (&one.resource_type, &one.resource_name).cmp(&(&other.resource_type, &other.resource_name)))
+        .class("name"),
+        AclColumn::name("host", "Host", |it| &it.host).class("mono"),
+        AclColumn::actions(|it, call| {
+            let fields = [
+                ("principal", &it.principal),
+                ("permission", &it.permission),
+                ("operation", &it.operation),
+                ("resource_type", &it.resource_type),
+                ("resource_name", &it.resource_name),
+                ("pattern_type", &it.pattern_type),
+                ("host", &it.host),
+            ];
+            let query = with_query("", &fields.map(|(name, value)| (name, Some(value.as_str()))));
+            call.action("small danger", "Delete", call.links().to("/acls/delete") + &query)
+        }),
+    ]
+}
 
-const QUOTAS: [Column<Quota>; 3] = [
-    Column {
-        key: "entity",
-        label: "Entity",
-        class: "name",
-        order: |one, other| one.entity.cmp(&other.entity),
-        cell: |it, _| {
+type QuotaColumn = Column<Quota>;
+
+fn quota_columns() -> Vec<QuotaColumn> {
+    vec![
+        QuotaColumn::new("entity", "Entity", |it, _| {
             html! {
                 @for (part, name) in it.entity.iter().rev() {
-                    div { span.faint { (part) } " " (name.as_deref().map_or_else(|| badge(Tone::Plain, "default"), text::name)) }
+                    @let name = name.as_deref().map_or_else(|| badge(Tone::Plain, "default"), text::name);
+                    div { span.faint { (part) } " " (name) }
                 }
             }
-        },
-    },
-    Column {
-        key: "quotas",
-        label: "Quotas on each broker",
-        class: "name",
-        order: |one, other| one.quotas.keys().cmp(other.quotas.keys()),
-        cell: |it, _| {
+        })
+        .ascending(|it| &it.entity)
+        .class("name"),
+        QuotaColumn::new("quotas", "Quotas on each broker", |it, _| {
             html! {
                 @for (name, value) in &it.quotas {
-                    div { span.faint { (name) } " " @if name.ends_with("byte_rate") { (size(*value as u64)) "/s" } @else { (value) } }
+                    div {
+                        span.faint { (name) } " "
+                        @if name.ends_with("byte_rate") { (size(*value as u64)) "/s" } @else { (value) }
+                    }
                 }
             }
-        },
-    },
-    Column::actions(|it, call| {
-        let url = |path| call.links().to(path) + &query_of(it.entity.iter());
-        html! { (call.action("small", "Change", url("/quotas/set"))) " " (call.action("small danger", "Delete", url("/quotas/delete"))) }
-    }),
-];
+        })
+        .order(|one, other| one.quotas.keys().cmp(other.quotas.keys()))
+        .class("name"),
+        QuotaColumn::actions(|it, call| {
+            let url = |path| call.links().to(path) + &query_of(it.entity.iter());
+            html! {
+                (call.action("small", "Change", url("/quotas/set"))) " "
+                (call.action("small danger", "Delete", url("/quotas/delete")))
+            }
+        }),
+    ]
+}
 
 /// One of the three lists.
 struct Tab<'a> {
@@ -135,7 +123,7 @@ pub(crate) async fn users(call: Call) -> Result<Response> {
     render(
         &call,
         Tab { label: "Users", noun: "users", actions },
-        &USERS,
+        user_columns(),
         list_users(&call).await?,
         |it| vec![&it.user],
         empty("No users yet", advice),
@@ -158,7 +146,7 @@ pub(crate) async fn acls(call: Call) -> Result<Response> {
     render(
         &call,
         Tab { label: "ACLs", noun: "ACLs", actions },
-        &ACLS,
+        acl_columns(),
         acls.items,
         |it| vec![&it.principal, &it.resource_name, &it.operation],
         without,
@@ -170,17 +158,17 @@ pub(crate) async fn quotas(call: Call) -> Result<Response> {
         advice("No client is throttled. Limit a user:", "ottla quota set --user alice producer_byte_rate=1000000");
     let texts: fn(&Quota) -> Vec<&str> = |it| it.entity.values().flatten().map(String::as_str).collect();
     let tab = Tab { label: "Quotas", noun: "quotas", actions: &[("primary", "Set quotas", "/quotas/set")] };
-    render(&call, tab, &QUOTAS, list_quotas(&call).await?, texts, empty("No quotas yet", advice))
+    render(&call, tab, quota_columns(), list_quotas(&call).await?, texts, empty("No quotas yet", advice))
 }
 
 fn advice(text: &str, command: &str) -> Html {
     html! { p { (text) } pre { code { (command) } } }
 }
 
-fn render<T>(
+fn render<T: 'static>(
     call: &Call,
     Tab { label, noun, actions }: Tab<'_>,
-    columns: &[Column<T>],
+    columns: Vec<Column<T>>,
     items: Vec<T>,
     texts: fn(&T) -> Vec<&str>,
     without: Html,

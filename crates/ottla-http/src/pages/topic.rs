@@ -11,73 +11,49 @@ use crate::api::views::{Partition, describe_topic, topic_configs};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::{live, tabs};
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, badge, byte_rate, count, or_dash, rate, table, text, tile, unresponsive};
 
-const COLUMNS: [Column<Partition>; 6] = [
-    Column {
-        key: "partition",
-        label: "Partition",
-        class: "",
-        order: |one, other| one.description.metadata.partition.cmp(&other.description.metadata.partition),
-        cell: |partition, call| {
-            let number = partition.description.metadata.partition;
-            html! { a href=(call.links().topic(call.param("topic"), &format!("/records?partition={number}"))) { (number) } }
-        },
-    },
-    Column {
-        key: "leader",
-        label: "Leader",
-        class: "",
-        order: |one, other| one.description.metadata.leader.cmp(&other.description.metadata.leader),
-        cell: |partition, _| {
-            partition.description.metadata.leader.map_or_else(|| badge(Tone::Bad, "offline"), |id| html! { (id) })
-        },
-    },
-    Column {
-        key: "isr",
-        label: "Replicas and ISR",
-        class: "",
-        order: |one, other| {
-            one.description.metadata.in_sync_replicas.len().cmp(&other.description.metadata.in_sync_replicas.len())
-        },
-        cell: |partition, _| {
-            let metadata = &partition.description.metadata;
+type Column = list::Column<Partition>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("partition", "Partition", |it, call| {
+            let number = it.description.metadata.partition;
+            let url = call.links().topic(call.param("topic"), &format!("/records?partition={number}"));
+            html! { a href=(url) { (number) } }
+        })
+        .ascending(|it| &it.description.metadata.partition),
+        Column::new("leader", "Leader", |it, _| {
+            it.description.metadata.leader.map_or_else(|| badge(Tone::Bad, "offline"), |id| html! { (id) })
+        })
+        .ascending(|it| &it.description.metadata.leader),
+        Column::new("isr", "Replicas and ISR", |it, _| {
+            let metadata = &it.description.metadata;
             html! {
                 @for id in &metadata.replicas {
                     @if metadata.in_sync_replicas.contains(id) { (badge(Tone::Plain, id)) " " }
                     @else { (badge(Tone::Warning, format!("{id} not in ISR"))) " " }
                 }
             }
-        },
-    },
-    Column {
-        key: "start",
-        label: "Start offset",
-        class: "number wide",
-        order: |one, other| highest_first(one.description.start_offset, other.description.start_offset),
-        cell: |partition, _| {
+        })
+        .order(|one, other| {
+            one.description.metadata.in_sync_replicas.len().cmp(&other.description.metadata.in_sync_replicas.len())
+        }),
+        Column::new("start", "Start offset", |it, _| {
             html! {
-                (or_dash(partition.description.start_offset))
-                @if let Some(local) = partition.description.local_start_offset { " " span.faint { "(on disk from " (local) ")" } }
+                (or_dash(it.description.start_offset))
+                @if let Some(local) = it.description.local_start_offset {
+                    " " span.faint { "(on disk from " (local) ")" }
+                }
             }
-        },
-    },
-    Column {
-        key: "end",
-        label: "End offset",
-        class: "number",
-        order: |one, other| highest_first(one.description.end_offset, other.description.end_offset),
-        cell: |partition, _| or_dash(partition.description.end_offset),
-    },
-    Column {
-        key: "size",
-        label: "Size",
-        class: "number wide",
-        order: |one, other| highest_first(one.bytes, other.bytes),
-        cell: |partition, _| or_dash(partition.bytes.map(size)),
-    },
-];
+        })
+        .numeric(|it| it.description.start_offset)
+        .wide(),
+        Column::number("end", "End offset", |it| it.description.end_offset, or_dash),
+        Column::number("size", "Size", |it| it.bytes, |bytes| or_dash(bytes.map(size))).wide(),
+    ]
+}
 
 /// A page of the topic in the path, under the tab `tab`.
 pub(super) fn frame(call: &Call, tab: &str, content: Html) -> Response {
@@ -97,7 +73,7 @@ pub(crate) async fn partitions(call: Call) -> Result<Response> {
     let topic = describe_topic(&call).await?;
     let evicted = |it: &Partition| it.description.local_start_offset?.checked_sub(it.description.start_offset?);
     let evicted = topic.partitions.iter().filter_map(evicted).reduce(i64::saturating_add);
-    let partitions = Listed::new(&call, &COLUMNS, topic.partitions, |_| Vec::new())?;
+    let partitions = Listed::new(&call, columns(), topic.partitions, |_| Vec::new())?;
     let summary = &topic.summary;
     let content = html! {
         (unresponsive(&topic.unresponsive_brokers))

@@ -1,5 +1,7 @@
 //! The list of topics.
 
+use std::convert::identity;
+
 use axum::response::Response;
 use maud::{Html, html};
 use ottla_admin::reports::TopicSummary;
@@ -8,92 +10,44 @@ use ottla_admin::text::size;
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::live;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, badge, byte_rate, count, empty, or_dash, rate, seconds, text, unresponsive};
 
-const COLUMNS: [Column<TopicSummary>; 10] = [
-    Column {
-        key: "topic",
-        label: "Topic",
-        class: "name",
-        order: |one, other| (one.internal, &one.topic).cmp(&(other.internal, &other.topic)),
-        cell: |topic, call| html! { a href=(call.links().topic(&topic.topic, "/records")) { (text::line(&topic.topic)) } (badges(topic)) },
-    },
-    Column {
-        key: "partitions",
-        label: "Partitions",
-        class: "number wide",
-        order: |one, other| highest_first(one.partitions, other.partitions),
-        cell: |topic, _| html! { (count(topic.partitions)) },
-    },
-    Column {
-        key: "replicas",
-        label: "Replicas",
-        class: "number wide",
-        order: |one, other| highest_first(one.replication_factor, other.replication_factor),
-        cell: |topic, _| html! { (topic.replication_factor) },
-    },
-    Column {
-        key: "records",
-        label: "Records",
-        class: "number wide",
-        order: |one, other| highest_first(one.records, other.records),
-        cell: |topic, _| {
+type Column = list::Column<TopicSummary>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("topic", "Topic", |it, call| {
+            html! { a href=(call.links().topic(&it.topic, "/records")) { (text::line(&it.topic)) } (badges(it)) }
+        })
+        .order(|one, other| (one.internal, &one.topic).cmp(&(other.internal, &other.topic)))
+        .class("name"),
+        Column::number("partitions", "Partitions", |it| it.partitions, count).wide(),
+        Column::number("replicas", "Replicas", |it| it.replication_factor, identity).wide(),
+        Column::new("records", "Records", |it, _| {
             html! {
-                (count(topic.records))
-                @if topic.compacted { span.faint title="The topic is compacted, so it may have far fewer records" { " offsets" } }
+                (count(it.records))
+                @if it.compacted {
+                    span.faint title="The topic is compacted, so it may have far fewer records" { " offsets" }
+                }
             }
-        },
-    },
-    Column {
-        key: "size",
-        label: "Size",
-        class: "number",
-        order: |one, other| highest_first(one.bytes, other.bytes),
-        cell: |topic, _| html! { (size(topic.bytes)) },
-    },
-    Column {
-        key: "in",
-        label: "Records in",
-        class: "number wide",
-        order: |one, other| highest_first(one.rates.records_in_per_second, other.rates.records_in_per_second),
-        cell: |topic, _| html! { (rate(topic.rates.records_in_per_second)) },
-    },
-    Column {
-        key: "out",
-        label: "Bytes out",
-        class: "number wide",
-        order: |one, other| highest_first(one.rates.bytes_out_per_second, other.rates.bytes_out_per_second),
-        cell: |topic, _| html! { (byte_rate(topic.rates.bytes_out_per_second)) },
-    },
-    Column {
-        key: "groups",
-        label: "Readers",
-        class: "number wide",
-        order: |one, other| highest_first(one.readers, other.readers),
-        cell: |topic, _| html! { (count(topic.readers)) },
-    },
-    Column {
-        key: "lag",
-        label: "Lag",
-        class: "number",
-        order: |one, other| highest_first(one.lag, other.lag),
-        cell: |topic, _| or_dash(topic.lag.map(count)),
-    },
-    Column {
-        key: "behind",
-        label: "Behind",
-        class: "number wide",
-        order: |one, other| highest_first(one.lag_seconds, other.lag_seconds),
-        cell: |topic, _| seconds(topic.lag_seconds),
-    },
-];
+        })
+        .numeric(|it| it.records)
+        .wide(),
+        Column::number("size", "Size", |it| it.bytes, size),
+        Column::number("in", "Records in", |it| it.rates.records_in_per_second, rate).wide(),
+        Column::number("out", "Bytes out", |it| it.rates.bytes_out_per_second, byte_rate).wide(),
+        Column::number("groups", "Readers", |it| it.readers, count).wide(),
+        Column::number("lag", "Lag", |it| it.lag, |lag| or_dash(lag.map(count))),
+        Column::number("behind", "Behind", |it| it.lag_seconds, seconds).wide(),
+    ]
+}
 
 pub(crate) async fn list(call: Call) -> Result<Response> {
     let topics = call.views().summarize_topics().await?;
     let (is_empty, create) =
         (topics.items.is_empty(), call.action("primary", "Create topic", call.links().to("/create-topic")));
-    let listed = Listed::new(&call, &COLUMNS, topics.items, |topic| vec![&topic.topic])?;
+    let listed = Listed::new(&call, columns(), topics.items, |topic| vec![&topic.topic])?;
     let advice = html! {
         p { "Create one here, or write a first record, which creates its topic:" }
         pre { code { "echo hello | ottla produce greetings" } }

@@ -1,5 +1,7 @@
 //! The list of transactional ids, and the page of one.
 
+use std::convert::identity;
+
 use axum::response::Response;
 use maud::{Html, html};
 use ottla_admin::text::{list as id_list, span};
@@ -8,44 +10,29 @@ use ottla_admin::transactions::{TransactionFilter, TransactionListing};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::live;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, badge, empty, or_dash, table, text, tile, timestamp, unresponsive};
 
-const COLUMNS: [Column<TransactionListing>; 4] = [
-    Column {
-        key: "id",
-        label: "Transactional id",
-        class: "name",
-        order: |one, other| one.transactional_id.cmp(&other.transactional_id),
-        cell: |it, call| html! { a href=(call.links().transaction(&it.transactional_id)) { (text::name(&it.transactional_id)) } },
-    },
-    Column {
-        key: "state",
-        label: "State",
-        class: "",
-        order: |one, other| (!one.is_open(), &one.state).cmp(&(!other.is_open(), &other.state)),
-        cell: |it, _| state(&it.state),
-    },
-    Column {
-        key: "producer",
-        label: "Producer id",
-        class: "number wide",
-        order: |one, other| highest_first(one.producer_id, other.producer_id),
-        cell: |it, _| html! { (it.producer_id) },
-    },
-    Column {
-        key: "coordinator",
-        label: "Coordinator",
-        class: "number wide",
-        order: |one, other| highest_first(one.coordinator, other.coordinator),
-        cell: |it, _| html! { (it.coordinator) },
-    },
-];
+type Column = list::Column<TransactionListing>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("id", "Transactional id", |it, call| {
+            html! { a href=(call.links().transaction(&it.transactional_id)) { (text::name(&it.transactional_id)) } }
+        })
+        .ascending(|it| &it.transactional_id)
+        .class("name"),
+        Column::new("state", "State", |it, _| state(&it.state))
+            .order(|one, other| (!one.is_open(), &one.state).cmp(&(!other.is_open(), &other.state))),
+        Column::number("producer", "Producer id", |it| it.producer_id, identity).wide(),
+        Column::number("coordinator", "Coordinator", |it| it.coordinator, identity).wide(),
+    ]
+}
 
 pub(crate) async fn list(call: Call) -> Result<Response> {
     let transactions = call.views().available_transactions(&TransactionFilter::default()).await?;
     let is_empty = transactions.items.is_empty();
-    let listed = Listed::new(&call, &COLUMNS, transactions.items, |it| vec![&it.transactional_id, &it.state])?;
+    let listed = Listed::new(&call, columns(), transactions.items, |it| vec![&it.transactional_id, &it.state])?;
     let advice = html! { p { "A producer appears here once it has a " code { "transactional.id" } " and has initialized its transactions." } };
     Ok(call.layout("Transactions", "Transactions").with_tools(listed.filter("transactions")).render(live(html! {
         (unresponsive(&transactions.unresponsive))

@@ -12,106 +12,51 @@ use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::html::layout::{Layout, live};
 use crate::html::links::encode;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{Column, Listed};
 use crate::html::{Tone, count, empty, notice, or_dash, sentence, text, tile, unresponsive};
 
 /// The most problems that are shown.
 const PROBLEMS_MAX: usize = 20;
 
-const TOPIC_COLUMNS: [Column<TopicCopy>; 6] = [
-    Column {
-        key: "topic",
-        label: "Topic",
-        class: "name",
-        order: |one, other| one.name.cmp(&other.name),
-        cell: |TopicCopy { name, .. }, call| {
+type TopicColumn = Column<TopicCopy>;
+
+fn topic_columns() -> Vec<TopicColumn> {
+    vec![
+        TopicColumn::new("topic", "Topic", |TopicCopy { name, .. }, call| {
             let url = format!("{}?topic={}", call.links().mirror(call.param("name")), encode(name));
             html! { a href=(url) { (text::name(name)) } }
-        },
-    },
-    Column {
-        key: "state",
-        label: "State",
-        class: "",
-        order: |one, other| one.state.cmp(&other.state),
-        cell: |topic, _| state_badge(topic.state),
-    },
-    Column {
-        key: "partitions",
-        label: "Partitions",
-        class: "number wide",
-        order: |one, other| highest_first(one.partitions.len(), other.partitions.len()),
-        cell: |topic, _| html! { (count(topic.partitions.len())) },
-    },
-    Column {
-        key: "copied",
-        label: "Copied",
-        class: "number wide",
-        order: |one, other| highest_first(one.progress_percent, other.progress_percent),
-        cell: |topic, _| progress(topic.state, topic.progress_percent),
-    },
-    Column {
-        key: "lag",
-        label: "Lag",
-        class: "number",
-        order: |one, other| highest_first(one.lag, other.lag),
-        cell: |topic, _| records(topic.state, topic.lag),
-    },
-    Column {
-        key: "behind",
-        label: "Behind",
-        class: "number",
-        order: |one, other| highest_first(one.lag_ms, other.lag_ms),
-        cell: |topic, _| millis(topic.state, topic.lag_ms),
-    },
-];
+        })
+        .ascending(|it| &it.name)
+        .class("name"),
+        TopicColumn::new("state", "State", |it, _| state_badge(it.state)).ascending(|it| &it.state),
+        TopicColumn::number("partitions", "Partitions", |it| it.partitions.len(), count).wide(),
+        TopicColumn::new("copied", "Copied", |it, _| progress(it.state, it.progress_percent))
+            .numeric(|it| it.progress_percent)
+            .wide(),
+        TopicColumn::new("lag", "Lag", |it, _| records(it.state, it.lag)).numeric(|it| it.lag),
+        TopicColumn::new("behind", "Behind", |it, _| millis(it.state, it.lag_ms)).numeric(|it| it.lag_ms),
+    ]
+}
 
-const PARTITION_COLUMNS: [Column<PartitionCopy>; 6] = [
-    Column {
-        key: "partition",
-        label: "Partition",
-        class: "",
-        order: |one, other| one.partition.cmp(&other.partition),
-        cell: |partition, _| html! { (partition.partition) },
-    },
-    Column {
-        key: "state",
-        label: "State",
-        class: "name",
-        order: |one, other| (one.state, one.problem.is_none()).cmp(&(other.state, other.problem.is_none())),
-        cell: |PartitionCopy { state, problem, .. }, _| {
-            html! { (state_badge(*state)) @if let Some(problem) = problem { " " small { (text::line(&problem.message)) } } }
-        },
-    },
-    Column {
-        key: "copied",
-        label: "Copied to",
-        class: "number wide",
-        order: |one, other| highest_first(one.copied_end(), other.copied_end()),
-        cell: |partition, _| or_dash(partition.copied_end().map(count)),
-    },
-    Column {
-        key: "source",
-        label: "Source end",
-        class: "number wide",
-        order: |one, other| highest_first(one.source_end, other.source_end),
-        cell: |partition, _| or_dash(partition.source_end.map(count)),
-    },
-    Column {
-        key: "lag",
-        label: "Lag",
-        class: "number",
-        order: |one, other| highest_first(one.lag, other.lag),
-        cell: |partition, _| records(partition.state, partition.lag),
-    },
-    Column {
-        key: "behind",
-        label: "Behind",
-        class: "number",
-        order: |one, other| highest_first(one.lag_ms, other.lag_ms),
-        cell: |partition, _| millis(partition.state, partition.lag_ms),
-    },
-];
+type PartitionColumn = Column<PartitionCopy>;
+
+fn partition_columns() -> Vec<PartitionColumn> {
+    vec![
+        PartitionColumn::new("partition", "Partition", |it, _| html! { (it.partition) }).ascending(|it| &it.partition),
+        PartitionColumn::new("state", "State", |PartitionCopy { state, problem, .. }, _| {
+            html! {
+                (state_badge(*state))
+                @if let Some(problem) = problem { " " small { (text::line(&problem.message)) } }
+            }
+        })
+        .order(|one, other| (one.state, one.problem.is_none()).cmp(&(other.state, other.problem.is_none())))
+        .class("name"),
+        PartitionColumn::number("copied", "Copied to", |it| it.copied_end(), |end| or_dash(end.map(count))).wide(),
+        PartitionColumn::number("source", "Source end", |it| it.source_end, |end| or_dash(end.map(count))).wide(),
+        PartitionColumn::new("lag", "Lag", |it, _| records(it.state, it.lag)).numeric(|it| it.lag),
+        PartitionColumn::new("behind", "Behind", |it, _| millis(it.state, it.lag_ms)).numeric(|it| it.lag_ms),
+    ]
+}
 
 #[derive(Deserialize)]
 struct Choice {
@@ -128,7 +73,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
 }
 
 fn topics(call: &Call, mut mirror: MirrorDescription) -> Result<Response> {
-    let listed = Listed::new(call, &TOPIC_COLUMNS, std::mem::take(&mut mirror.topics), |it| vec![&it.name])?;
+    let listed = Listed::new(call, topic_columns(), std::mem::take(&mut mirror.topics), |it| vec![&it.name])?;
     let summary = &mirror.summary;
     let advice = html! { p { "While it runs, the mirror creates each topic of the source that it selects." } };
     Ok(layout(call, &summary.name).with_tools(listed.filter("topics")).render(live(html! {
@@ -149,7 +94,7 @@ fn topics(call: &Call, mut mirror: MirrorDescription) -> Result<Response> {
 fn partitions(call: &Call, mirror: MirrorDescription, name: &str) -> Result<Response> {
     let unknown = || Error::new(StatusCode::NOT_FOUND, format_args!("the mirror has no topic {name}"));
     let topic = mirror.topics.into_iter().find(|topic| topic.name == name).ok_or_else(unknown)?;
-    let listed = Listed::new(call, &PARTITION_COLUMNS, topic.partitions, |_| Vec::new())?;
+    let listed = Listed::new(call, partition_columns(), topic.partitions, |_| Vec::new())?;
     let layout = layout(call, name).under(&mirror.summary.name, call.links().mirror(&mirror.summary.name));
     let tools = html! { a.button href=(call.links().topic(name, "")) { "Open the topic" } };
     Ok(layout.with_tools(tools).render(live(html! {

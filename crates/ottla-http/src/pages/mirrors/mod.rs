@@ -10,70 +10,36 @@ use ottla_admin::text::{counted, span};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::live;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{Tone, badge, count, empty, text, unresponsive};
 
-const COLUMNS: [Column<MirrorSummary>; 7] = [
-    Column {
-        key: "mirror",
-        label: "Mirror",
-        class: "name",
-        order: |one, other| one.name.cmp(&other.name),
-        cell: |MirrorSummary { name, problems, .. }, call| {
+type Column = list::Column<MirrorSummary>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("mirror", "Mirror", |MirrorSummary { name, problems, .. }, call| {
             html! {
                 a href=(call.links().mirror(name)) { (text::name(name)) }
                 @if !problems.is_empty() { " " (badge(Tone::Warning, counted(problems.len(), "problem", "problems"))) }
             }
-        },
-    },
-    Column {
-        key: "source",
-        label: "Source",
-        class: "name wide",
-        order: |one, other| one.source.cmp(&other.source),
-        cell: |mirror, _| text::name(&mirror.source),
-    },
-    Column {
-        key: "state",
-        label: "State",
-        class: "",
-        order: |one, other| one.state.cmp(&other.state),
-        cell: |mirror, _| state_badge(mirror.state),
-    },
-    Column {
-        key: "topics",
-        label: "Topics",
-        class: "number wide",
-        order: |one, other| highest_first(one.topic_count, other.topic_count),
-        cell: |mirror, _| html! { (count(mirror.topic_count)) },
-    },
-    Column {
-        key: "copied",
-        label: "Copied",
-        class: "number wide",
-        order: |one, other| highest_first(one.progress_percent, other.progress_percent),
-        cell: |mirror, _| progress(mirror.state, mirror.progress_percent),
-    },
-    Column {
-        key: "lag",
-        label: "Lag",
-        class: "number",
-        order: |one, other| highest_first(one.lag, other.lag),
-        cell: |mirror, _| records(mirror.state, mirror.lag),
-    },
-    Column {
-        key: "behind",
-        label: "Behind",
-        class: "number",
-        order: |one, other| highest_first(one.lag_ms, other.lag_ms),
-        cell: |mirror, _| millis(mirror.state, mirror.lag_ms),
-    },
-];
+        })
+        .ascending(|it| &it.name)
+        .class("name"),
+        Column::name("source", "Source", |it| &it.source).wide(),
+        Column::new("state", "State", |it, _| state_badge(it.state)).ascending(|it| &it.state),
+        Column::number("topics", "Topics", |it| it.topic_count, count).wide(),
+        Column::new("copied", "Copied", |it, _| progress(it.state, it.progress_percent))
+            .numeric(|it| it.progress_percent)
+            .wide(),
+        Column::new("lag", "Lag", |it, _| records(it.state, it.lag)).numeric(|it| it.lag),
+        Column::new("behind", "Behind", |it, _| millis(it.state, it.lag_ms)).numeric(|it| it.lag_ms),
+    ]
+}
 
 pub(crate) async fn list(call: Call) -> Result<Response> {
     let listing = call.views().list_mirrors().await?;
     let is_empty = listing.items.is_empty();
-    let listed = Listed::new(&call, &COLUMNS, listing.items, |it| vec![&it.name, &it.source])?;
+    let listed = Listed::new(&call, columns(), listing.items, |it| vec![&it.name, &it.source])?;
     let advice = html! {
         p { "A mirror copies topics from Apache Kafka or another Ottla cluster, with identical offsets:" }
         pre { code { "ottla start --mirror-source old=kafka:9092\nottla mirror create old --dry-run" } }

@@ -8,45 +8,32 @@ use serde::Deserialize;
 use super::{check_in_use, deleted_badge, format_name, layout, schema};
 use crate::call::Call;
 use crate::error::Result;
-use crate::html::list::{Column, Listed, highest_first};
+use crate::html::list::{self, Listed};
 use crate::html::{count, diff, empty, or_dash, tile};
 
-const COLUMNS: [Column<Row>; 4] = [
-    Column {
-        key: "version",
-        label: "Version",
-        class: "number",
-        order: |one, other| highest_first(one.summary.version, other.summary.version),
-        cell: |Row { summary, .. }, call| {
+type Column = list::Column<Row>;
+
+fn columns() -> Vec<Column> {
+    vec![
+        Column::new("version", "Version", |Row { summary, .. }, call| {
             let url = call.links().subject(&summary.subject, Some(summary.version));
             html! { (deleted_badge(summary.is_deleted)) a href=(url) { (summary.version) } }
-        },
-    },
-    Column {
-        key: "id",
-        label: "Schema id",
-        class: "number",
-        order: |one, other| highest_first(one.summary.id, other.summary.id),
-        cell: |row, call| html! { a href=(call.links().schema(row.summary.id)) { (row.summary.id) } },
-    },
-    Column {
-        key: "format",
-        label: "Format",
-        class: "wide",
-        order: |one, other| format_name(one.summary.format).cmp(format_name(other.summary.format)),
-        cell: |row, _| html! { (format_name(row.summary.format)) },
-    },
-    Column {
-        key: "differences",
-        label: "Differences",
-        class: "",
-        order: |one, other| one.previous.cmp(&other.previous),
-        cell: |Row { summary, previous }, call| {
+        })
+        .numeric(|row| row.summary.version),
+        Column::new("id", "Schema id", |row, call| {
+            html! { a href=(call.links().schema(row.summary.id)) { (row.summary.id) } }
+        })
+        .numeric(|row| row.summary.id),
+        Column::new("format", "Format", |row, _| html! { (format_name(row.summary.format)) })
+            .ascending(|row| format_name(row.summary.format))
+            .wide(),
+        Column::new("differences", "Differences", |Row { summary, previous }, call| {
             let url = |previous| call.links().differences(&summary.subject, previous, summary.version);
             or_dash(previous.map(|previous| html! { a href=(url(previous)) { "from version " (previous) } }))
-        },
-    },
-];
+        })
+        .ascending(|row| &row.previous),
+    ]
+}
 
 /// A version with the number of the one before it.
 struct Row {
@@ -92,7 +79,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     };
     let heading = html! { (deleted_badge(is_deleted)) "Version " (version) " " span.faint { "schema " (schema.id) } };
     let definition = schema::sections(&call, heading, schema.definition).await;
-    let versions = Listed::new(&call, &COLUMNS, rows(versions), |_| Vec::new())?;
+    let versions = Listed::new(&call, columns(), rows(versions), |_| Vec::new())?;
     let evolve = call.action("primary", "New version", call.links().register(&name));
     Ok(layout(&call, &name).with_tools(evolve).render(html! {
         dl.tiles { (tiles) }

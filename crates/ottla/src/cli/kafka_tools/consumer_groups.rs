@@ -5,7 +5,6 @@ use ottla_admin::groups::{GroupListing, Member, Membership, PartitionLag, Select
 use ottla_admin::{Admin, Coordinator, TopicPartition};
 use ottla_protocol::ErrorCode;
 
-use super::columns::Columns;
 use super::exception::ApiException;
 use super::reset_offsets::Reset;
 use super::server::Server;
@@ -13,7 +12,7 @@ use super::tell;
 use crate::cli::group::describe::assignment;
 use crate::cli::group::selection;
 use crate::cli::terminal::output::write_to_stdout;
-use crate::cli::terminal::table::or_dash;
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// List, describe and delete consumer groups, and reset their offsets.
 #[derive(Debug, clap::Parser)]
@@ -124,7 +123,7 @@ impl ConsumerGroups {
         }
         groups.retain(|group| is_chosen(&self.state, &group.state) && is_chosen(&self.group_type, &group.group_type));
         let heading = [Some(("GROUP", 25)), has_type.then_some(("TYPE", 20)), has_state.then_some(("STATE", 20))];
-        let mut table = Columns::new(&heading.into_iter().flatten().collect::<Vec<_>>());
+        let mut table = Table::of_kafka(&heading.into_iter().flatten().collect::<Vec<_>>());
         for GroupListing { group, state, mut group_type, .. } in groups {
             group_type.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
             table.row([Some(group), has_type.then_some(group_type), has_state.then_some(state)].into_iter().flatten());
@@ -169,7 +168,7 @@ impl ConsumerGroups {
         let group = self.group.first().context("--delete-offsets needs --group")?;
         let partitions = admin.committed_partitions(group, &self.topic).await?;
         admin.delete_offsets(group, &partitions).await?;
-        let mut table = Columns::new(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 15)]);
+        let mut table = Table::of_kafka(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 15)]);
         for TopicPartition { topic, partition } in partitions {
             table.row([topic, partition.to_string(), "Successful".to_owned()]);
         }
@@ -221,8 +220,8 @@ pub(super) fn is_chosen(option: &Option<Vec<String>>, value: &str) -> bool {
     chosen.clone().all(String::is_empty) || chosen.any(|chosen| chosen.eq_ignore_ascii_case(value))
 }
 
-fn offsets_table(group: &str, members: &[Member], partitions: &[PartitionLag]) -> Columns {
-    let mut table = Columns::new(&[
+fn offsets_table(group: &str, members: &[Member], partitions: &[PartitionLag]) -> Table {
+    let mut table = Table::of_kafka(&[
         ("GROUP", 15),
         ("TOPIC", 15),
         ("PARTITION", 10),
@@ -250,10 +249,10 @@ fn offsets_table(group: &str, members: &[Member], partitions: &[PartitionLag]) -
     table
 }
 
-fn members_table(group: &str, members: &[Member], is_verbose: bool) -> Columns {
+fn members_table(group: &str, members: &[Member], is_verbose: bool) -> Table {
     let heading =
         [("GROUP", 15), ("CONSUMER-ID", 15), ("HOST", 15), ("CLIENT-ID", 15), ("#PARTITIONS", 15), ("ASSIGNMENT", 15)];
-    let mut table = Columns::new(&heading[..if is_verbose { 6 } else { 5 }]);
+    let mut table = Table::of_kafka(&heading[..if is_verbose { 6 } else { 5 }]);
     for member in members {
         let count: usize = member.partitions.values().map(Vec::len).sum();
         let cells = [group.to_owned(), member.member_id.clone(), host(member), member.client_id.clone()];
@@ -263,10 +262,10 @@ fn members_table(group: &str, members: &[Member], is_verbose: bool) -> Columns {
     table
 }
 
-fn state_table(group: &str, membership: &Membership, coordinator: &Coordinator) -> Columns {
+fn state_table(group: &str, membership: &Membership, coordinator: &Coordinator) -> Table {
     let heading =
         [("GROUP", 15), ("COORDINATOR (ID)", 25), ("ASSIGNMENT-STRATEGY", 20), ("STATE", 20), ("#MEMBERS", 0)];
-    let mut table = Columns::new(&heading);
+    let mut table = Table::of_kafka(&heading);
     let assignor = or_dash(Some(&membership.protocol).filter(|assignor| !assignor.is_empty()));
     let coordinator = format!("{}  ({})", coordinator.endpoint, or_dash(coordinator.id));
     let count = membership.members.len().to_string();

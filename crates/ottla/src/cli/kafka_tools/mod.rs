@@ -7,7 +7,6 @@
 mod acls;
 mod broker_api_versions;
 mod cluster;
-mod columns;
 mod configs;
 mod console_consumer;
 mod console_format;

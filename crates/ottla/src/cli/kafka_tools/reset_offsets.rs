@@ -9,8 +9,8 @@ use ottla_admin::text::time;
 use ottla_admin::{Admin, Error};
 use ottla_base::{Clock as _, SystemClock, Timestamp};
 
-use super::columns::Columns;
 use super::tell;
+use crate::cli::terminal::table::Table;
 
 /// The options of `--reset-offsets`.
 #[derive(Debug, clap::Args)]
@@ -84,7 +84,7 @@ impl Reset {
             tell("WARN: No action will be performed as the --execute option is missing.");
         }
         let membership = admin.group_membership(group).await?;
-        let mut table = Columns::new(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 15)]);
+        let mut table = Table::of_kafka(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 15)]);
         if !membership.members.is_empty() {
             let state = membership.state;
             return Ok(format!(

@@ -6,7 +6,6 @@ use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::{Admin, Error};
 use ottla_protocol::ErrorCode;
 
-use super::columns::Columns;
 use super::consumer_groups::{delete_groups, host, is_chosen};
 use super::exception::ApiException;
 use super::reset_offsets::datetime;
@@ -15,7 +14,7 @@ use super::tell;
 use crate::cli::group::describe::assignment;
 use crate::cli::group::selection;
 use crate::cli::terminal::output::write_to_stdout;
-use crate::cli::terminal::table::or_dash;
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// List, describe, reset and delete share groups.
 #[derive(Debug, clap::Parser)]
@@ -127,7 +126,7 @@ impl ShareGroups {
         if self.state.is_none() {
             return Ok(groups.iter().map(|group| format!("{}\n", group.group)).collect());
         }
-        let mut table = Columns::new(&[("GROUP", 15), ("STATE", 0)]);
+        let mut table = Table::of_kafka(&[("GROUP", 15), ("STATE", 0)]);
         groups
             .into_iter()
             .filter(|it| is_chosen(&self.state, &it.state))
@@ -156,10 +155,10 @@ impl ShareGroups {
         Ok(output)
     }
 
-    async fn offsets_table(&self, admin: &Admin, group: &str) -> anyhow::Result<Columns> {
+    async fn offsets_table(&self, admin: &Admin, group: &str) -> anyhow::Result<Table> {
         let epoch = self.verbose.then_some(("LEADER-EPOCH", 13));
         let heading = [("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10)].into_iter().chain(epoch);
-        let mut table = Columns::new(&Vec::from_iter(heading.chain([("START-OFFSET", 13), ("LAG", 0)])));
+        let mut table = Table::of_kafka(&Vec::from_iter(heading.chain([("START-OFFSET", 13), ("LAG", 0)])));
         for offset in admin.share_offsets(group).await? {
             let cells = [group.to_owned(), offset.name.topic, offset.name.partition.to_string()].into_iter();
             let cells = cells.chain(self.verbose.then(|| or_dash(offset.leader_epoch)));
@@ -186,7 +185,7 @@ impl ShareGroups {
         if self.execute && !plan.changes.is_empty() {
             admin.alter_share_offsets(group, &plan.offsets()).await.map_err(ApiException::if_permanent)?;
         }
-        let mut table = Columns::new(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)]);
+        let mut table = Table::of_kafka(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)]);
         for (name, offset) in plan.offsets() {
             table.row([group.to_owned(), name.topic, name.partition.to_string(), offset.to_string()]);
         }
@@ -217,7 +216,7 @@ impl ShareGroups {
             Err(Error::ActiveGroup(_)) => bail!("Share group '{group}' is not empty."),
             outcomes => outcomes?,
         };
-        let mut table = Columns::new(&[("TOPIC", 15), ("STATUS", 0)]);
+        let mut table = Table::of_kafka(&[("TOPIC", 15), ("STATUS", 0)]);
         for (topic, rejection) in outcomes {
             let failure = rejection.map(|rejection| format!("Error: {}", ApiException::of(&rejection).message));
             table.row([topic, failure.unwrap_or_else(|| "Successful".to_owned())]);
@@ -243,10 +242,10 @@ async fn share_groups(admin: &Admin) -> anyhow::Result<Vec<GroupListing>> {
     Ok(admin.list_groups().await?.into_iter().filter(GroupListing::is_share_group).collect())
 }
 
-fn members_table(group: &str, membership: &Membership) -> Columns {
+fn members_table(group: &str, membership: &Membership) -> Table {
     let heading =
         [("GROUP", 15), ("CONSUMER-ID", 15), ("HOST", 15), ("CLIENT-ID", 15), ("#PARTITIONS", 12), ("ASSIGNMENT", 0)];
-    let mut table = Columns::new(&heading);
+    let mut table = Table::of_kafka(&heading);
     for member in &membership.members {
         let count = member.partitions.values().map(Vec::len).sum::<usize>().to_string();
         let (id, client) = (member.member_id.clone(), member.client_id.clone());
@@ -255,8 +254,8 @@ fn members_table(group: &str, membership: &Membership) -> Columns {
     table
 }
 
-async fn state_table(admin: &Admin, group: &str, membership: &Membership) -> anyhow::Result<Columns> {
-    let mut table = Columns::new(&[("GROUP", 15), ("COORDINATOR (ID)", 25), ("STATE", 15), ("#MEMBERS", 0)]);
+async fn state_table(admin: &Admin, group: &str, membership: &Membership) -> anyhow::Result<Table> {
+    let mut table = Table::of_kafka(&[("GROUP", 15), ("COORDINATOR (ID)", 25), ("STATE", 15), ("#MEMBERS", 0)]);
     let coordinator = admin.group_coordinator(group).await?;
     let coordinator = format!("{}  ({})", coordinator.endpoint, or_dash(coordinator.id));
     table.row([group.to_owned(), coordinator, membership.state.clone(), membership.members.len().to_string()]);

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use ottla_admin::groups::{GroupListing, Member, Membership, PartitionLag, Selection};
-use ottla_admin::{Admin, Coordinator, TopicPartition};
+use ottla_admin::{Admin, TopicPartition};
 use ottla_protocol::ErrorCode;
 
 use super::exception::ApiException;
@@ -66,26 +66,26 @@ pub(super) struct ConsumerGroups {
 
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
-struct Action {
+pub(super) struct Action {
     /// List the groups
     #[arg(long)]
-    list: bool,
+    pub(super) list: bool,
 
     /// Show the committed offsets and lag of groups
     #[arg(long)]
-    describe: bool,
+    pub(super) describe: bool,
 
     /// Reset the committed offsets of an empty group
     #[arg(long)]
-    reset_offsets: bool,
+    pub(super) reset_offsets: bool,
 
     /// Delete groups
     #[arg(long)]
-    delete: bool,
+    pub(super) delete: bool,
 
     /// Delete a group's committed offsets for topics
     #[arg(long)]
-    delete_offsets: bool,
+    pub(super) delete_offsets: bool,
 }
 
 pub(super) fn run(tool: &ConsumerGroups) -> anyhow::Result<()> {
@@ -154,7 +154,7 @@ impl ConsumerGroups {
                 tell(format_args!("\nConsumer group '{group}' has no active members."));
             }
             let table = match (&self.state, self.members) {
-                (Some(_), _) => state_table(&group, &membership, &admin.group_coordinator(&group).await?),
+                (Some(_), _) => state_table(&group, &membership, coordinator(admin, &group).await?),
                 (None, true) => members_table(&group, members, self.verbose),
                 (None, false) => offsets_table(&group, members, &admin.group_lag(&group, members).await?),
             };
@@ -254,26 +254,34 @@ fn members_table(group: &str, members: &[Member], is_verbose: bool) -> Table {
         [("GROUP", 15), ("CONSUMER-ID", 15), ("HOST", 15), ("CLIENT-ID", 15), ("#PARTITIONS", 15), ("ASSIGNMENT", 15)];
     let mut table = Table::of_kafka(&heading[..if is_verbose { 6 } else { 5 }]);
     for member in members {
-        let count: usize = member.partitions.values().map(Vec::len).sum();
-        let cells = [group.to_owned(), member.member_id.clone(), host(member), member.client_id.clone()];
-        table
-            .row(cells.into_iter().chain([count.to_string()]).chain(is_verbose.then(|| assignment(member).join(", "))));
+        table.row(member_cells(group, member).chain(is_verbose.then(|| assignment(member).join(", "))));
     }
     table
 }
 
-fn state_table(group: &str, membership: &Membership, coordinator: &Coordinator) -> Table {
+fn state_table(group: &str, membership: &Membership, coordinator: String) -> Table {
     let heading =
         [("GROUP", 15), ("COORDINATOR (ID)", 25), ("ASSIGNMENT-STRATEGY", 20), ("STATE", 20), ("#MEMBERS", 0)];
     let mut table = Table::of_kafka(&heading);
     let assignor = or_dash(Some(&membership.protocol).filter(|assignor| !assignor.is_empty()));
-    let coordinator = format!("{}  ({})", coordinator.endpoint, or_dash(coordinator.id));
     let count = membership.members.len().to_string();
     table.row([group.to_owned(), coordinator, assignor, membership.state.clone(), count]);
     table
 }
 
+/// The cells of a member up to `#PARTITIONS`.
+pub(super) fn member_cells(group: &str, member: &Member) -> impl Iterator<Item = String> {
+    let count: usize = member.partitions.values().map(Vec::len).sum();
+    [group.to_owned(), member.member_id.clone(), host(member), member.client_id.clone(), count.to_string()].into_iter()
+}
+
+/// The cell `COORDINATOR (ID)`.
+pub(super) async fn coordinator(admin: &Admin, group: &str) -> anyhow::Result<String> {
+    let coordinator = admin.group_coordinator(group).await?;
+    Ok(format!("{}  ({})", coordinator.endpoint, or_dash(coordinator.id)))
+}
+
 /// The member's host as Java writes an address without a name.
-pub(super) fn host(member: &Member) -> String {
+fn host(member: &Member) -> String {
     format!("/{}", member.host)
 }

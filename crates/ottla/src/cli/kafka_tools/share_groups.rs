@@ -6,7 +6,7 @@ use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::{Admin, Error};
 use ottla_protocol::ErrorCode;
 
-use super::consumer_groups::{delete_groups, host, is_chosen};
+use super::consumer_groups::{Action, coordinator, delete_groups, is_chosen, member_cells};
 use super::exception::ApiException;
 use super::reset_offsets::datetime;
 use super::server::Server;
@@ -19,6 +19,10 @@ use crate::cli::terminal::table::{Table, or_dash};
 /// List, describe, reset and delete share groups.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-share-groups", version, infer_long_args = true)]
+#[command(mut_arg("list", |it| it.help("List the share groups")))]
+#[command(mut_arg("describe", |it| it.help("Show the start offsets and lag of groups")))]
+#[command(mut_arg("reset_offsets", |it| it.help("Reset the start offsets of an empty group")))]
+#[command(mut_arg("delete_offsets", |it| it.help("Delete a group's progress in topics")))]
 pub(super) struct ShareGroups {
     #[command(flatten)]
     action: Action,
@@ -81,30 +85,6 @@ pub(super) struct ShareGroups {
     /// Ignored
     #[arg(long, hide = true)]
     timeout: Option<u64>,
-}
-
-#[derive(Debug, clap::Args)]
-#[group(required = true, multiple = false)]
-struct Action {
-    /// List the share groups
-    #[arg(long)]
-    list: bool,
-
-    /// Show the start offsets and lag of groups
-    #[arg(long)]
-    describe: bool,
-
-    /// Reset the start offsets of an empty group
-    #[arg(long)]
-    reset_offsets: bool,
-
-    /// Delete groups
-    #[arg(long)]
-    delete: bool,
-
-    /// Delete a group's progress in topics
-    #[arg(long)]
-    delete_offsets: bool,
 }
 
 pub(super) fn run(tool: &ShareGroups) -> anyhow::Result<()> {
@@ -247,17 +227,14 @@ fn members_table(group: &str, membership: &Membership) -> Table {
         [("GROUP", 15), ("CONSUMER-ID", 15), ("HOST", 15), ("CLIENT-ID", 15), ("#PARTITIONS", 12), ("ASSIGNMENT", 0)];
     let mut table = Table::of_kafka(&heading);
     for member in &membership.members {
-        let count = member.partitions.values().map(Vec::len).sum::<usize>().to_string();
-        let (id, client) = (member.member_id.clone(), member.client_id.clone());
-        table.row([group.to_owned(), id, host(member), client, count, assignment(member).join(";")]);
+        table.row(member_cells(group, member).chain([assignment(member).join(";")]));
     }
     table
 }
 
 async fn state_table(admin: &Admin, group: &str, membership: &Membership) -> anyhow::Result<Table> {
     let mut table = Table::of_kafka(&[("GROUP", 15), ("COORDINATOR (ID)", 25), ("STATE", 15), ("#MEMBERS", 0)]);
-    let coordinator = admin.group_coordinator(group).await?;
-    let coordinator = format!("{}  ({})", coordinator.endpoint, or_dash(coordinator.id));
+    let coordinator = coordinator(admin, group).await?;
     table.row([group.to_owned(), coordinator, membership.state.clone(), membership.members.len().to_string()]);
     Ok(table)
 }

@@ -226,10 +226,4 @@ impl Admin {
         let metadata = self.cluster.metadata(Topics::None).await?;
         self.cluster.broker(BrokerId(id)).await?.ok_or_else(|| Error::unknown_broker(id, &metadata))
     }
-
-    /// A connection to a partition's `leader` from the last metadata. Errors: there is no leader, which is transient.
-    pub(crate) async fn connect_to_leader(&self, leader: Option<BrokerId>) -> Result<BrokerClient> {
-        let leader = leader.ok_or_else(Error::no_leader)?;
-        self.cluster.broker(leader).await?.ok_or_else(Error::no_leader)
-    }
 }

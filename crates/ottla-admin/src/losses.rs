@@ -109,7 +109,7 @@ impl Admin {
     }
 
     async fn fetch_losses(&self, broker: BrokerId, request: &ListOffsetsRequest) -> Result<KnownLosses> {
-        let broker = self.connect_to_leader(Some(broker)).await?;
+        let broker = self.cluster.leader_connection(Some(broker)).await?;
         if broker.version(ApiKey::ListOffsets, VERSIONS).is_err() {
             return Ok(KnownLosses::default());
         }

@@ -116,7 +116,8 @@ impl Admin {
     /// one that says that their leader is unavailable.
     async fn send_commands(&self, leader: Option<BrokerId>, commands: Vec<QueueCommand>) -> Vec<Result<QueueReply>> {
         let call = async {
-            let response = self.connect_to_leader(leader).await?.call(VERSIONS, &queue::request_of(&commands)).await?;
+            let response =
+                self.cluster.leader_connection(leader).await?.call(VERSIONS, &queue::request_of(&commands)).await?;
             // Kafka takes the request for one that lacks a group.
             let Some(results) = queue::results_of(&response) else {
                 let rejection = Rejection::of(response.error_code, response.error_message.as_ref());

@@ -177,7 +177,7 @@ impl<'a> TopicReader<'a> {
         self.admin.pace.ready().await;
         let cluster = &self.admin.cluster;
         let attempt = || async {
-            let leader = self.admin.connect_to_leader(cluster.leader(self.topic, partition)).await?;
+            let leader = cluster.leader_connection(cluster.leader(self.topic, partition)).await?;
             let response = leader.call(VERSIONS, &request).await?;
             self.admin.pace.throttle(response.throttle_time_ms);
             let mut data = response.responses.into_iter().flat_map(|topic| topic.partitions);

@@ -97,8 +97,11 @@ impl Admin {
         }
         for (leader, partitions) in by_leader {
             // Any broker reports why a partition has no leader: it may not exist.
-            let broker =
-                if leader.is_some() { self.connect_to_leader(leader).await? } else { self.cluster.any().await? };
+            let broker = if leader.is_some() {
+                self.cluster.leader_connection(leader).await?
+            } else {
+                self.cluster.any().await?
+            };
             let topic = DeleteRecordsTopic::default().with_name(topic_name(topic)).with_partitions(partitions);
             let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(self.timeout_ms());
             let response =

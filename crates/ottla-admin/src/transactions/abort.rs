@@ -106,7 +106,7 @@ impl Admin {
         let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
         self.retrying(|| async {
             self.cluster.metadata(Topics::Named(&[&name.topic])).await?;
-            let leader = self.connect_to_leader(self.cluster.leader(&name.topic, name.partition)).await?;
+            let leader = self.cluster.leader_connection(self.cluster.leader(&name.topic, name.partition)).await?;
             let response = leader.call(MARKER_VERSIONS, &request).await?;
             let mut results = response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|it| &it.partitions);
             let result = results.next().ok_or(Error::InvalidResponse(ApiKey::WriteTxnMarkers))?;

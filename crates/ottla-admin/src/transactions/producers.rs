@@ -74,7 +74,7 @@ impl Admin {
             TopicRequest::default().with_name(topic_name(&topic)).with_partition_indexes(indexes)
         };
         let request = DescribeProducersRequest::default().with_topics(partitions.into_iter().map(topic).collect());
-        let response = self.connect_to_leader(broker).await?.call(VERSIONS, &request).await?;
+        let response = self.cluster.leader_connection(broker).await?.call(VERSIONS, &request).await?;
         let mut producers = Vec::new();
         for topic in &response.topics {
             for partition in &topic.partitions {

@@ -106,9 +106,7 @@ impl Reader<'_> {
 
     async fn call(&self, offset: i64, isolation: Isolation) -> Result<PartitionData, Error> {
         let cluster = self.admin.client();
-        let no_leader = || rejected(ErrorCode::LeaderNotAvailable);
-        let leader = cluster.leader(self.topic, self.partition).ok_or_else(no_leader)?;
-        let leader = cluster.broker(leader).await?.ok_or_else(no_leader)?;
+        let leader = cluster.leader_connection(cluster.leader(self.topic, self.partition)).await?;
         let response = leader.call(VERSIONS, &self.request(offset, isolation)).await?;
         Rejection::check(response.error_code, None)?;
         let is_throttled = response.throttle_time_ms > 0;

@@ -1,5 +1,6 @@
 //! JSON as text. Values are never parsed into numbers, so all their digits stay.
 
+use ottla_schema::string_len;
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
@@ -123,17 +124,6 @@ pub(crate) fn depth(text: &str) -> usize {
         Some(*depth)
     });
     depths.max().unwrap_or(0)
-}
-
-/// The length of the string at the start of `bytes`, with its quotes.
-fn string_len(bytes: &[u8]) -> usize {
-    let mut is_escaped = false;
-    let is_end = |byte: &u8| {
-        let is_end = *byte == b'"' && !is_escaped;
-        is_escaped = *byte == b'\\' && !is_escaped;
-        is_end
-    };
-    bytes[1..].iter().position(is_end).map_or(bytes.len(), |end| end + 2)
 }
 
 #[cfg(test)]

@@ -129,7 +129,7 @@ impl Census {
 }
 
 /// The length of the string with which `text` begins, with its quotes.
-pub(crate) fn string_len(text: &[u8]) -> usize {
+pub fn string_len(text: &[u8]) -> usize {
     let mut at = 1;
     while at < text.len() && text[at] != text[0] {
         at += if text[at] == b'\\' { 2 } else { 1 };

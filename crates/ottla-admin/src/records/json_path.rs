@@ -12,10 +12,10 @@ use std::str::FromStr;
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
+use ottla_schema::Number;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::number::Number;
 use crate::text::escapes;
 
 /// The most steps of a path. The value is read once for each.
@@ -153,7 +153,7 @@ impl Scalar {
             return serde_json::from_str(json).ok().map(content).map(Scalar::Text);
         }
         let word = ["true", "false", "null"].into_iter().find(|word| *word == json).map(Scalar::Word);
-        word.or_else(|| Number::parse(json).map(Scalar::Number))
+        word.or_else(|| Number::parse_decimal(json).map(Scalar::Number))
     }
 
     /// Timestamps do not sort as text: they differ in their offsets, and in the digits of their fractions.
@@ -167,7 +167,7 @@ impl Scalar {
 
     /// Compares a value with the `expected` one of the path. Returns `None` for different types.
     fn compare(&self, expected: &Scalar, numerals: Numerals) -> Option<Ordering> {
-        let as_number = |text| Number::parse(str::from_utf8(text).ok()?);
+        let as_number = |text| Number::parse_decimal(str::from_utf8(text).ok()?);
         match (self, expected, numerals) {
             (Scalar::Number(found), Scalar::Number(expected), _) => Some(found.cmp(expected)),
             (Scalar::Text(found), Scalar::Number(expected), Numerals::InValue) => Some(as_number(found)?.cmp(expected)),

@@ -4,7 +4,7 @@
 //! - `read.rs`: tells the end of a partition from records that have not arrived yet, and waits for those.
 //! - `pages.rs`: pages of records over many partitions, forward and backward. `tail.rs`: [`Tail`], which waits for new ones.
 //! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
-//! - `filter.rs`, `json_path.rs`, `number.rs`: [`Filter`], which runs in linear time.
+//! - `filter.rs`, `json_path.rs`: [`Filter`], which runs in linear time.
 //! - `columns.rs`: [`Columns`], chosen fields of each value. `document.rs`: the JSON in which they and a filter's path are looked up.
 //! - `single.rs`: one record, and its value in pieces. `decoded.rs`: keys and values that have a schema, as JSON.
 //! - `json.rs`: [`KeyAndValue`], the JSON that the command line and the HTTP API share.
@@ -18,7 +18,6 @@ mod filter;
 mod json;
 mod json_path;
 mod limits;
-mod number;
 mod pages;
 mod read;
 mod single;

@@ -12,7 +12,7 @@ mod graph;
 mod instance;
 mod keywords;
 mod node;
-mod number;
+pub(crate) mod number;
 mod parse;
 mod pattern;
 mod patterns;

@@ -169,20 +169,12 @@ fn with_options(message: &str) -> String {
         let option = OPTIONS.iter().find(|(config, _)| *config == term);
         match (option, term.parse::<u64>()) {
             (Some((_, option)), _) => word.replace(term, option),
-            (None, Ok(millis)) if has_millis => word.replace(term, &exact_span(millis)),
+            (None, Ok(millis)) if has_millis => word.replace(term, &duration::format(millis)),
             _ if term.starts_with("group.share.") || term.ends_with(".prefix") => format!("the broker setting {word}"),
             _ => word.to_owned(),
         }
     });
     Vec::from_iter(words).join(" ")
-}
-
-/// A span as an option takes it, in the largest unit that needs no rounding.
-fn exact_span(millis: u64) -> String {
-    let units: [(u64, &str); 4] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
-    let whole = units.into_iter().find(|(unit, _)| millis > 0 && millis.is_multiple_of(*unit));
-    let (unit, name) = whole.unwrap_or((1, "ms"));
-    format!("{}{name}", millis / unit)
 }
 
 #[cfg(test)]

@@ -162,9 +162,7 @@ fn table(schedules: &[ScheduleDescription]) -> Table {
 
 /// The interval in the largest unit that it is a multiple of. A rounded one would suggest other ticks.
 fn interval(millis: u64) -> String {
-    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
-    let (size, unit) = units.into_iter().find(|(size, _)| millis.is_multiple_of(*size)).unwrap_or((1, "ms"));
-    format!("every {}{unit}", millis / size)
+    format!("every {}", duration::format(millis))
 }
 
 fn tick(millis: i64) -> String {

@@ -45,7 +45,7 @@ macro_rules! worlds {
 
 worlds! {
     node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], planted [4, 69], first 40;
-    node_groups: Groups on 1, found_bugs [], planted [2], first 40;
+    node_groups: Groups on 1, found_bugs [], planted [2, 7], first 40;
     cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], planted [8], first 4;
     cluster_groups: Groups on 3, found_bugs [277, 297], planted [], first 3;
     cluster_moves: Moves on 4, found_bugs [15, 46], planted [], first 2;

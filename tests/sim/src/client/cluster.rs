@@ -147,6 +147,11 @@ impl ClusterClient {
         Ok(self.leaders.get(&key).and_then(|leader| leader.leadership))
     }
 
+    /// The newest leader epoch of a partition that this client has heard of.
+    pub(crate) fn leader_epoch(&self, topic: &str, partition: i32) -> Option<i32> {
+        self.leaders.get(&(topic.to_owned(), partition)).map(|leader| leader.epoch)
+    }
+
     /// Has the leader of a partition looked up again before the next request.
     pub(crate) fn doubt_leader(&mut self, topic: &str, partition: i32) {
         if let Some(leader) = self.leaders.get_mut(&(topic.to_owned(), partition)) {

@@ -9,6 +9,7 @@ use history::Process;
 use ottla_base::Entropy;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::ListOffsetsRequest;
 
 use super::messages::{FetchTerms, Position};
 use super::{ClientContext, LeaderConnection, View, messages, reading};
@@ -135,7 +136,15 @@ impl Consumer {
     async fn poll_end_offset(&mut self) {
         let Some(partition) = self.positions.keys().next().copied() else { return };
         let known_offsets = self.context.monitor.known_offsets();
-        if let Some(offset) = self.list_offset(partition, messages::LATEST).await {
+
+        // As in Kafka, a leader that has not heard of its successor returns its own end, unless it is told the newer epoch (KIP-320).
+        let topic = self.context.topic_of(partition);
+        let own_epoch = self.context.cluster.leader_epoch(topic, partition.partition);
+        let newer_epoch = known_offsets.leader_epoch(partition).filter(|epoch| Some(*epoch) > own_epoch);
+        let mut request = messages::list_offsets(topic, partition.partition, messages::LATEST);
+        request.topics[0].partitions[0].current_leader_epoch = newer_epoch.unwrap_or(-1);
+
+        if let Some(offset) = request_offset(&mut self.context, partition, &request).await {
             self.context.monitor.check_end_offset(partition, offset, &known_offsets);
         }
     }
@@ -170,14 +179,10 @@ impl Consumer {
     }
 
     async fn go_to_start(&mut self, partition: PartitionId) {
-        if let Some(offset) = self.list_offset(partition, messages::EARLIEST).await {
+        if let Some(offset) = list_offset(&mut self.context, partition, messages::EARLIEST).await {
             self.positions.insert(partition, offset);
             self.assign();
         }
-    }
-
-    async fn list_offset(&mut self, partition: PartitionId, timestamp: i64) -> Option<i64> {
-        list_offset(&mut self.context, partition, timestamp).await
     }
 }
 
@@ -204,7 +209,15 @@ pub(super) async fn fetch(
 /// Requests an offset by timestamp once.
 pub(crate) async fn list_offset(context: &mut ClientContext, partition: PartitionId, timestamp: i64) -> Option<i64> {
     let request = messages::list_offsets(context.topic_of(partition), partition.partition, timestamp);
-    let answer = context.call_leader(partition, messages::LIST_OFFSETS, &request, RESPONSE_TIMEOUT).await.ok()?;
+    request_offset(context, partition, &request).await
+}
+
+async fn request_offset(
+    context: &mut ClientContext,
+    partition: PartitionId,
+    request: &ListOffsetsRequest,
+) -> Option<i64> {
+    let answer = context.call_leader(partition, messages::LIST_OFFSETS, request, RESPONSE_TIMEOUT).await.ok()?;
     let answer = answer.topics.first()?.partitions.first()?;
     if answer.error_code != ErrorCode::None.code() {
         context.doubt_leader(partition);

@@ -76,6 +76,13 @@ pub(crate) struct KnownOffsets {
     ends_of_epoch: BTreeMap<PartitionId, (i32, Ends)>,
 }
 
+impl KnownOffsets {
+    /// The newest leader epoch in which a client has read `partition`.
+    pub(crate) fn leader_epoch(&self, partition: PartitionId) -> Option<i32> {
+        self.ends_of_epoch.get(&partition).map(|(epoch, _)| *epoch)
+    }
+}
+
 impl Monitor {
     pub(crate) fn new(journal: Journal) -> Monitor {
         Monitor { journal, seen: Arc::default() }

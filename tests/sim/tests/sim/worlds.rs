@@ -51,7 +51,7 @@ worlds! {
     cluster_moves: Moves on 4, found_bugs [15, 46], planted [], first 2;
     cluster_balancing: Balancing on 4, found_bugs [90], planted [], first 4;
     node_transactions: Transactions on 1, found_bugs [], planted [], first 20;
-    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [5], first 20;
+    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [5, 39], first 20;
     node_queues: Queues on 1, found_bugs [23], planted [4, 33], first 5;
     cluster_queues: Queues on 3, found_bugs [], planted [], first 10;
     node_streams: Streams on 1, found_bugs [], planted [3, 4], first 20;

@@ -2,7 +2,7 @@
 
 use std::io::IoSlice;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -83,16 +83,19 @@ fn large_concurrent_requests_are_split_into_several_entries() {
     });
 }
 
-/// Workers whose background jobs wait until the test runs them.
+/// Workers whose background jobs never run once `held` is set.
 #[derive(Debug)]
 struct HeldBackground {
-    background: Arc<HandWorkers>,
+    held: OnceLock<HandWorkers>,
     others: Arc<dyn Workers>,
 }
 
 impl Workers for HeldBackground {
     fn submit(&self, lane: Lane, job: Job) -> Result<(), Saturated> {
-        if lane == Lane::Background { self.background.submit(lane, job) } else { self.others.submit(lane, job) }
+        match self.held.get() {
+            Some(held) if lane == Lane::Background => held.submit(lane, job),
+            _ => self.others.submit(lane, job),
+        }
     }
 }
 
@@ -100,11 +103,13 @@ impl Workers for HeldBackground {
 fn the_controller_stays_active_while_it_applies_a_large_change() {
     simulate(3, async {
         let (scope, seams) = Node::surroundings(&new_disk(), 1);
-        let background = Arc::new(HandWorkers::default());
-        let workers = Arc::new(HeldBackground { background: background.clone(), others: seams.workers.clone() });
-        let start = Handle::start(Options { founding: founding(), ..options(1) }, Seams { workers, ..seams });
+        let workers = Arc::new(HeldBackground { held: OnceLock::new(), others: seams.workers.clone() });
+        let seams = Seams { workers: workers.clone(), ..seams };
+        let founding = Bootstrap::of_several(&options(1).defaults);
+        let start = Handle::start(Options { founding, ..options(1) }, seams);
         let controller = scope.enter(start).await.expect("the disk is sound");
 
+        let background = workers.held.get_or_init(HandWorkers::default);
         let large = RegisterBroker { rack: Some("x".repeat(5 << 20)), ..registration(1) };
         let unanswered = timer::timeout(Duration::from_secs(1), controller.submit(large)).await;
         assert!(unanswered.is_err() && controller.image().has_fragments());

@@ -162,7 +162,7 @@ fn change_settings(operator: &Operator) {
         "client_id=shop-.*",
     );
 
-    let [confirm_retention] = section(UPGRADES, "Steps for each release");
+    let [confirm_retention] = section(UPGRADES, "Older data");
     operator.follow(confirm_retention, &[]);
     operator.wait_for("ottla config describe --cluster", "604800000");
 

@@ -35,8 +35,6 @@ pub struct StrayDirectory {
     pub reason: Option<String>,
     /// True for a replica that the metadata lacks after a recovery or a restore.
     pub is_forgotten: bool,
-    /// True for records from before an upgrade, which the default retention has expired.
-    pub is_expired: bool,
     /// True for a follower's records that are yet to be compared with the bucket.
     pub awaits_bucket: bool,
 }

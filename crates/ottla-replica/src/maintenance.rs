@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 use ottla_storage::{
-    AgeExceptions, Compaction, CompactionOptions, CompactionReason, CompactionStep, Deletion, DirectoryFailure,
-    Expired, Log, RecoveryPoint, SwapError, disk,
+    Compaction, CompactionOptions, CompactionReason, CompactionStep, Deletion, DirectoryFailure, Expired, Log,
+    RecoveryPoint, SwapError, disk,
 };
 use parking_lot::MutexGuard;
 
@@ -35,11 +35,6 @@ impl Partition {
     ///
     /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
     pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.retain_with_copy(None, now)
-    }
-
-    /// Like [`Partition::retain`], but a leader keeps a copy of the records up to `copied_until` that it removes by age.
-    pub fn retain_with_copy(&self, copied_until: Option<Timestamp>, now: Timestamp) -> Result<Deletion, Error> {
         let (config, mut unexpired_from) = (&self.config().log, Offset::ZERO);
         if let Some(retention_ms) = config.retention_ms.filter(|_| config.delete_old_segments)
             && self.leader_epoch().is_ok()
@@ -48,8 +43,7 @@ impl Partition {
             unexpired_from = self.queue.unexpired_from(self, retention_ms, now);
         }
         self.lock().log.expire_producers(now);
-        let exceptions = AgeExceptions { unexpired_from, copied_until };
-        self.delete_segments(|log, end| log.expired(end, exceptions, now), now)
+        self.delete_segments(|log, end| log.expired(end, unexpired_from, now), now)
     }
 
     /// Like [`Partition::retain`], but removes nothing by age. For a node whose clock may be wrong.

@@ -43,8 +43,7 @@ mod set_aside;
 
 pub use ballast::{BALLAST_FILE, Ballast};
 pub use clean::{
-    AgeExceptions, Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Expired, Reason,
-    SwapError,
+    Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Expired, Reason, SwapError,
 };
 pub use config::{CompactionConfig, LogConfig, Retention};
 pub use directory::anonymous::AnonymousDirectory;
@@ -71,7 +70,7 @@ pub use formats::condition::Condition;
 pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
 pub use formats::partition_folder::{PartitionFolder, QUORUM_FOLDER};
 pub use formats::partition_metadata::{mark_lacking, partition_created_at, read_topic_id};
-pub use formats::stray_notes::{SetAsideReason, expired_under};
+pub use formats::stray_notes::SetAsideReason;
 pub use formats::survey::Survey;
 pub use handover::settle_moves;
 pub use index::txn::AbortedTxn;

@@ -104,8 +104,7 @@ fn set_aside_records(disk: &DiskUsage) -> String {
 /// A line for each finding that needs an operator although the cluster is healthy.
 pub fn notes(health: &Health) -> Vec<String> {
     let disks_with = |kind: StrayKind| health.log_dirs.iter().filter(move |disk| disk.findings.strays.iter().any(kind));
-    let is_unassigned: StrayKind = |stray| stray.reason.is_none() && !stray.is_expired && !stray.awaits_bucket;
-    let is_expired: StrayKind = |stray| stray.is_expired;
+    let is_unassigned: StrayKind = |stray| stray.reason.is_none() && !stray.awaits_bucket;
     let awaits_bucket: StrayKind = |stray| stray.awaits_bucket;
 
     let unassigned = disks_with(is_unassigned).map(|disk| {
@@ -116,15 +115,6 @@ pub fn notes(health: &Health) -> Vec<String> {
             strays(disk, is_unassigned)
         )
     });
-    let expired = disks_with(is_expired).map(|disk| {
-        format!(
-            "the default retention has expired records from before the upgrade, and broker {} keeps a copy until its \
-             disk is 90 % full, {}: if the retention used to be longer, set it again, and serve the records with \
-             `ottla log stray adopt TOPIC --as NAME`",
-            disk.broker,
-            strays(disk, is_expired)
-        )
-    });
     let evicted = disks_with(awaits_bucket).map(|disk| {
         let (broker, strays) = (disk.broker, strays(disk, awaits_bucket));
         format!("broker {broker} keeps evicted records until it has found them in the bucket, {strays}")
@@ -132,8 +122,7 @@ pub fn notes(health: &Health) -> Vec<String> {
     let jumps = health.brokers.iter().filter_map(|it| it.clock_jump).filter(|jump| !jump.is_problem()).map(clock_jump);
     let pause = health.brokers.iter().find_map(|it| it.deletion_note.clone());
     let vote = health.quorum.as_ref().and_then(missing_vote);
-    let of_disks = unassigned.chain(expired).chain(evicted);
-    of_disks.chain(jumps).chain(pause).chain(vote).chain(health.balance.clone()).collect()
+    unassigned.chain(evicted).chain(jumps).chain(pause).chain(vote).chain(health.balance.clone()).collect()
 }
 
 /// The note that a vote for an observer would let the quorum survive one more failure.

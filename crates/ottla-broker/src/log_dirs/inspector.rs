@@ -59,11 +59,11 @@ impl Inspector {
     }
 }
 
-fn stray_directory(Stray { path, bytes, reason, is_expired, awaits_bucket }: Stray) -> StrayDirectory {
+fn stray_directory(Stray { path, bytes, reason, awaits_bucket }: Stray) -> StrayDirectory {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let is_forgotten =
         [StrayReason::Forgotten, StrayReason::BroughtIn].iter().any(|it| reason.as_deref() == Some(it.text()));
-    StrayDirectory { name, bytes, reason, is_forgotten, is_expired, awaits_bucket }
+    StrayDirectory { name, bytes, reason, is_forgotten, awaits_bucket }
 }
 
 fn lost_records(replica: &Partition) -> Vec<LostRecords> {

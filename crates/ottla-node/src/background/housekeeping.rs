@@ -17,7 +17,7 @@ use ottla_storage::{Deletion, DirectoryFailure, LogDirectory, ReplaceError};
 use super::journal_eraser::erase_after_deletions;
 use crate::clock::ClusterClock;
 use crate::context::NodeContext;
-use crate::deletion::{InheritedRecords, MetadataLease, is_deletion_paused};
+use crate::deletion::{MetadataLease, is_deletion_paused};
 use crate::logs::{DirectoryLogs, HighWatermarks, Removal, Storage};
 
 /// The housekeeping of one log directory.
@@ -30,7 +30,6 @@ pub(crate) struct Housekeeping {
     settings: LiveSettings,
     published: PublishedImage,
     lease: MetadataLease,
-    inherited: InheritedRecords,
     intervals: Intervals,
 }
 
@@ -114,7 +113,6 @@ impl Housekeeping {
         storage: &Storage,
         published: &PublishedImage,
         lease: &MetadataLease,
-        inherited: InheritedRecords,
     ) -> Vec<Arc<Housekeeping>> {
         let start = |logs: &Arc<DirectoryLogs>| {
             let housekeeping = Housekeeping {
@@ -125,7 +123,6 @@ impl Housekeeping {
                 settings: context.live_settings.clone(),
                 published: published.clone(),
                 lease: lease.clone(),
-                inherited,
                 intervals: Intervals::of(&context.settings),
             };
             housekeeping.spawn(context.environment.workers.clone(), &context.scope)
@@ -287,17 +284,7 @@ impl Housekeeping {
         if !self.cluster_clock.is_own_trusted() {
             return partition.retain_by_size(now);
         }
-        let copied_until = self.inherited.copied_until(partition, &self.published.get());
-        partition.retain_with_copy(copied_until, self.cluster_clock.expiry_time().now)
-    }
-
-    fn release_expired_copies(&self) {
-        if !is_deletion_paused(&self.settings, &self.published, &self.lease)
-            && let Err(error) =
-                self.inherited.free_disk_space(self.directory(), &self.published.get(), &self.settings.layers())
-        {
-            tracing::error!(code = "delete-failed", %error, "failed to remove deleted files");
-        }
+        partition.retain(self.cluster_clock.expiry_time().now)
     }
 
     /// Applies `rule` to `partitions`. Its segments leave their log now; their files are removed after `file.delete.delay.ms`.
@@ -424,7 +411,6 @@ impl Schedule {
             self.is_written(self.housekeeping.logs.forget_departures(&self.housekeeping.published.get()));
             self.check_presence();
             self.store_clock_jumps();
-            self.housekeeping.release_expired_copies();
         }
         self
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, Lane, Now};
+use ottla_base::{BrokerEpoch, Lane};
 use ottla_broker::configs::DELETION_IS_PAUSED;
 use ottla_metadata::{DeletionDefaults, Image, RegisterDeletionDefaults};
 use ottla_net::{offload, timer};
@@ -12,7 +12,6 @@ use tokio::sync::watch;
 
 use super::former_retention;
 use crate::context::NodeContext;
-use crate::deletion::InheritedRecords;
 use crate::deletion::stored_defaults::{self, Defaults};
 use crate::logs::Storage;
 use crate::quorum::Quorum;
@@ -28,21 +27,16 @@ pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, stora
     let image = quorum.image();
     let logs = storage.logs.clone();
     let directories = Vec::from_iter(storage.directories.all().cloned());
-    let now = Now::of(&*context.environment.clock).wall;
 
     let recall = move || {
         let mut entries = layers.deletion_defaults();
-        let mut dropped = if stored_defaults::exist(&directories) {
+        let dropped = if stored_defaults::exist(&directories) {
             stored_defaults::read_dropped(&directories, &entries)
         } else if image.record_level() < DeletionDefaults::LEVEL {
             former_retention::infer(&logs, &image, &layers, &settings)
         } else {
             return Defaults::new();
         };
-
-        // The clock may be behind at a start.
-        let last_active_at = directories.iter().filter_map(|directory| directory.last_active_at());
-        InheritedRecords::note_upgrade(&mut dropped, last_active_at.fold(now, Ord::max));
 
         // Also after `ottla cluster upgrade`, or the file would bring back a value that a later line has replaced.
         entries.extend(dropped.clone());

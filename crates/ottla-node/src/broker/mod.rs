@@ -22,7 +22,7 @@ use ottla_broker::Coordinators;
 
 use crate::background::ReplicaMover;
 use crate::context::NodeContext;
-use crate::deletion::{InheritedRecords, MetadataLease};
+use crate::deletion::MetadataLease;
 use crate::listeners::BoundSocket;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
@@ -40,7 +40,6 @@ pub(crate) struct BrokerRole {
     membership: Option<Membership>,
     old_copy_guard: OldCopyGuard,
     pub(crate) lease: MetadataLease,
-    pub(crate) inherited: InheritedRecords,
 }
 
 impl BrokerRole {
@@ -55,7 +54,6 @@ impl BrokerRole {
         sockets: &[BoundSocket],
     ) -> anyhow::Result<(BrokerRole, Reconciler)> {
         let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
-        let inherited = InheritedRecords::new(&dropped_defaults);
         let mut old_copy_guard = OldCopyGuard::begin(context, quorum, storage).await;
         quorum.fence_others_if_standalone(context).await?;
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
@@ -86,7 +84,7 @@ impl BrokerRole {
         if membership.is_some() {
             context.scope.spawn(old_copy_guard.clone().follow_thin_partitions());
         }
-        Ok((BrokerRole { epoch, membership, old_copy_guard, lease: lease.unwrap_or_default(), inherited }, reconciler))
+        Ok((BrokerRole { epoch, membership, old_copy_guard, lease: lease.unwrap_or_default() }, reconciler))
     }
 
     /// The epoch of the registration.

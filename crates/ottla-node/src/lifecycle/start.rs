@@ -89,8 +89,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     // Start the background work.
     let metadata_checkpoints = MetadataCheckpoints::start(&context, &quorum, &storage.directories);
     let lease = broker.as_ref().map(|broker| broker.lease.clone()).unwrap_or_default();
-    let inherited = broker.as_ref().map(|broker| broker.inherited).unwrap_or_default();
-    let housekeeping = Housekeeping::start(&context, &storage, published, &lease, inherited);
+    let housekeeping = Housekeeping::start(&context, &storage, published, &lease);
     start_draining_write_buffers(&context, &storage);
     if let Some(broker_epoch) = broker_epoch {
         IsrProposer::start(&context, &quorum, &storage, broker_epoch);

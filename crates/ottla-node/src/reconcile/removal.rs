@@ -74,9 +74,6 @@ impl ReplicaStore {
             let is_reassigned = !matches!(reason, DeletionReason::TopicDeleted(_));
             let holders = self.logs.all().iter().filter(|logs| is_reassigned && logs.holds(name, *topic_id));
             holders.for_each(|logs| logs.keep_cut_files(name));
-            if !is_reassigned {
-                self.delete_expired_copies(replica);
-            }
             match self.logs.move_to_delete(name, *topic_id, reason) {
                 Ok(Some((logs, folder))) => moved_folders.push((logs, replica, Removal::Folder(folder, reason))),
                 Ok(None) => {}
@@ -120,17 +117,6 @@ impl ReplicaStore {
                     error = format!("{error:#}"),
                     "failed to remove the replicas that were deleted or reassigned before the startup"
                 );
-            }
-        }
-    }
-
-    fn delete_expired_copies(&self, RemovedReplica { name, topic_id, .. }: &RemovedReplica) {
-        for directory in self.logs.all().iter().map(|logs| logs.directory()) {
-            if directory.health().failure().is_none()
-                && let Some(copy) = directory.expired_copy(name, *topic_id)
-                && let Err(error) = delete_stray(&**directory.disk(), &copy, StrayDeletion::TopicDeleted)
-            {
-                tracing::error!(code = "delete-failed", %error, "failed to remove deleted files");
             }
         }
     }

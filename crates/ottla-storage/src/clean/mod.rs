@@ -5,4 +5,4 @@ mod retention;
 
 pub use compaction::{Compaction, CompactionOptions, CompactionReport, CompactionStep, SwapError};
 pub(crate) use retention::is_older;
-pub use retention::{AgeExceptions, Deletion, Expired, Reason};
+pub use retention::{Deletion, Expired, Reason};

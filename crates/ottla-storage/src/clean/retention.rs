@@ -66,19 +66,6 @@ pub struct Expired {
     reason: Reason,
 }
 
-/// The records that `retention.ms` does not simply erase.
-#[derive(Clone, Copy, Debug)]
-pub struct AgeExceptions {
-    /// The records from this offset on are not too old, whatever their timestamps say.
-    pub unexpired_from: Offset,
-    /// Segments that begin at this time or earlier leave a copy in a stray directory.
-    pub copied_until: Option<Timestamp>,
-}
-
-impl AgeExceptions {
-    const NONE: AgeExceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_until: None };
-}
-
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -202,30 +189,18 @@ impl Log {
     ///
     /// The caller renames and removes the files, without holding the partition's lock. Errors: `Disk`, `Sync`.
     pub fn delete_old_segments(&mut self, high_watermark: Offset, now: Timestamp) -> Result<Deletion> {
-        let expired = self.expired(high_watermark, AgeExceptions::NONE, now)?;
+        let expired = self.expired(high_watermark, Offset::MAX, now)?;
         self.delete(expired)
     }
 
-    /// The segments that [`Log::delete_old_segments`] would delete, with exceptions to `retention.ms`. Errors: `Disk`.
-    pub fn expired(
-        &mut self,
-        high_watermark: Offset,
-        AgeExceptions { unexpired_from, copied_until }: AgeExceptions,
-        now: Timestamp,
-    ) -> Result<Expired> {
+    /// The segments that [`Log::delete_old_segments`] would delete. The records from `unexpired_from` on are not too old, whatever
+    /// their timestamps say. Errors: `Disk`.
+    pub fn expired(&mut self, high_watermark: Offset, unexpired_from: Offset, now: Timestamp) -> Result<Expired> {
         let mut deletable = (self.segments_below_log_start(high_watermark), Reason::BelowLogStart);
         if let Some(retention_ms) = self.config().retention_ms.filter(|_| self.config().delete_old_segments) {
             let by_age = self.segments_too_old(high_watermark.min(unexpired_from), now, retention_ms)?;
             if by_age == self.segment_count() {
                 self.roll_without_sync(now)?;
-            }
-
-            if let Some(until) = copied_until.filter(|_| by_age > deletable.0) {
-                match self.copy_expired(&self.segments()[deletable.0..by_age], until, retention_ms) {
-                    // The copy would be the first thing to go from a full disk.
-                    Err(error) if error.is_no_space() => {}
-                    copied => copied?,
-                }
             }
             deletable = larger(deletable, (by_age, Reason::TooOld { retention_ms }));
         }

@@ -9,7 +9,7 @@ use crate::disk::{self, Disk, Entry, Open, file_len, read_file};
 use crate::formats::batch_walk;
 use crate::formats::file_names::{CUT, LOG, offset_of};
 use crate::formats::partition_folder::PartitionFolder;
-use crate::formats::stray_notes::{REASON, awaits_bucket, is_expired_copy};
+use crate::formats::stray_notes::{REASON, awaits_bucket};
 
 const REASON_BYTES_MAX: u64 = 4096;
 
@@ -22,8 +22,6 @@ pub struct Stray {
     pub bytes: u64,
     /// The reason that the node has stored, if it has taken the records out of a live partition.
     pub reason: Option<String>,
-    /// True if it has segments from before an upgrade, which the default retention has expired.
-    pub is_expired: bool,
     /// True if it has a follower's records that are yet to be compared with the bucket. It then has no reason.
     pub awaits_bucket: bool,
 }
@@ -41,13 +39,7 @@ pub fn cut_files(disk: &dyn Disk, log_dir: &Path) -> disk::Result<Vec<Stray>> {
     let mut found = Vec::new();
     for partition in disk.list(log_dir)?.into_iter().filter(is_live) {
         for path in files(disk, &log_dir.join(partition.name))?.into_iter().filter(|path| is_cut_file(path)) {
-            found.extend(file_len(disk, &path)?.map(|bytes| Stray {
-                path,
-                bytes,
-                reason: None,
-                is_expired: false,
-                awaits_bucket: false,
-            }));
+            found.extend(file_len(disk, &path)?.map(|bytes| Stray { path, bytes, reason: None, awaits_bucket: false }));
         }
     }
     Ok(found)
@@ -102,7 +94,7 @@ fn describe(disk: &dyn Disk, path: PathBuf) -> Stray {
     };
     let awaits_bucket = awaits_bucket(disk, &path);
     let reason = reason.filter(|_| !awaits_bucket);
-    Stray { is_expired: is_expired_copy(disk, &path), path, bytes, reason, awaits_bucket }
+    Stray { path, bytes, reason, awaits_bucket }
 }
 
 fn name(path: &Path) -> &str {

@@ -29,6 +29,7 @@ const FIXED_NAMES: [&str; 14] = [
     "compaction-checkpoint",
     "copy-epoch",
     "copy-of",
+    // Stored stray directories may have it. It means nothing.
     "expired",
     "reason",
     "retired",

@@ -16,7 +16,7 @@
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use ottla_base::{Entropy, PartitionIndex, TopicId, TopicName, TopicPartition};
+use ottla_base::{Entropy, PartitionIndex, TopicName, TopicPartition};
 
 use crate::disk::Disk;
 use crate::formats::own_files::{is_hex, is_of_partition};
@@ -101,11 +101,6 @@ impl PartitionFolder {
         aside_name(partition, STRAY_SUFFIX, entropy)
     }
 
-    /// The name of the stray directory with the expired segments of `partition`.
-    pub(crate) fn expired_name(partition: &TopicPartition, topic_id: TopicId) -> String {
-        name_with_id(partition, STRAY_SUFFIX, topic_id.0.0)
-    }
-
     /// The path of a stray directory while it is being written or deleted. A start removes it.
     pub(crate) fn deleted_stray(stray: &Path) -> PathBuf {
         // The suffix is one character longer, and the name may have the greatest length already.
@@ -151,10 +146,6 @@ impl PartitionFolder {
 fn aside_name(partition: &TopicPartition, suffix: &str, entropy: &dyn Entropy) -> String {
     let mut id = [0; 16];
     entropy.fill(&mut id);
-    name_with_id(partition, suffix, id)
-}
-
-fn name_with_id(partition: &TopicPartition, suffix: &str, id: [u8; 16]) -> String {
     let mut tail = format!("-{}.", partition.partition);
     for byte in id {
         write!(tail, "{byte:02x}").expect("a string takes all that is written");

@@ -2,14 +2,12 @@
 
 use std::fmt;
 use std::path::Path;
-use std::time::Duration;
 
-use crate::disk::{self, Disk, file_len, read_file};
+use crate::disk::{self, Disk};
 
 pub(crate) const REASON: &str = "reason";
 pub(crate) const UNVERIFIED: &str = "unverified";
 pub(crate) const COPY_REASON: &[u8] = b"the copy of an unfinished move, whose original may have lost records\n";
-pub(crate) const EXPIRED: &str = "expired";
 
 /// The reason for which records leave a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,15 +61,4 @@ pub(crate) fn awaits_bucket(disk: &dyn Disk, path: &Path) -> bool {
 pub(crate) fn read_reason(disk: &dyn Disk, path: &Path) -> String {
     let bytes = disk::read_file(disk, &path.join(REASON), 256).unwrap_or_default().unwrap_or_default();
     String::from_utf8_lossy(bytes.trim_ascii()).into_owned()
-}
-
-/// True if the stray directory at `path` has expired segments.
-pub(crate) fn is_expired_copy(disk: &dyn Disk, path: &Path) -> bool {
-    matches!(file_len(disk, &path.join(EXPIRED)), Ok(Some(_)))
-}
-
-/// The retention under which the segments in the stray directory at `path` have expired; `None` if that is not known.
-pub fn expired_under(disk: &dyn Disk, path: &Path) -> Option<Duration> {
-    let bytes = read_file(disk, &path.join(EXPIRED), 32).ok()??;
-    String::from_utf8_lossy(&bytes).trim().parse().ok().map(Duration::from_millis)
 }

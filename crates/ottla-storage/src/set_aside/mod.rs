@@ -11,11 +11,9 @@
 //! `cut_files.rs` keeps the records that were not known to be acknowledged.
 //! `replicas.rs` sets whole replicas aside, and `adoption/` makes a log of any of these again.
 //! `retired/` holds a reassigned replica until a remaining one is verified.
-//! `expired.rs` keeps what the default retention deletes of the records from before an upgrade.
 
 mod adoption;
 pub(crate) mod cut_files;
-mod expired;
 mod replicas;
 mod retired;
 mod verify;

@@ -13,7 +13,7 @@ use crate::formats::survey::Survey;
 use crate::{Condition, KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
 
 /// The file with the log start offset of a set-aside replica, as text. The checkpoint only has live partitions.
-pub(super) const LOG_START: &str = "stray-log-start";
+const LOG_START: &str = "stray-log-start";
 
 /// The reason for which a whole replica may hold the only copy of its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,10 +67,8 @@ pub enum StrayDeletion {
     VerifiedCopy,
     /// It was staged for an adoption, and its source has been staged again.
     Restaged,
-    /// It is a retired replica or has expired or evicted segments, and a client has deleted its topic.
+    /// It is a retired replica or has evicted segments, and a client has deleted its topic.
     TopicDeleted,
-    /// Retention has expired its records, and the disk is almost full.
-    Expired,
     /// An operator has asked for it.
     Operator,
 }
@@ -81,7 +79,6 @@ impl fmt::Display for StrayDeletion {
             StrayDeletion::VerifiedCopy => "the log has its records",
             StrayDeletion::Restaged => "an adoption has staged its source again",
             StrayDeletion::TopicDeleted => "the topic is deleted",
-            StrayDeletion::Expired => "its records have expired, and the disk is almost full",
             StrayDeletion::Operator => "an operator has asked for it",
         })
     }
@@ -90,7 +87,7 @@ impl fmt::Display for StrayDeletion {
 /// Deletes the stray directory at `path`. If a crash interrupts that, the next start completes it.
 pub fn delete_stray(disk: &dyn Disk, path: &Path, reason: StrayDeletion) -> disk::Result<KeptFiles> {
     tracing::info!(path = %path.display(), reason = reason.to_string(), "deleting stray directory");
-    if matches!(reason, StrayDeletion::Operator | StrayDeletion::Expired) {
+    if reason == StrayDeletion::Operator {
         // A rename can fail on the full disk that is to be freed.
         return remove_log_folder(disk, path);
     }

@@ -52,14 +52,6 @@ pub(super) const CODES: &[Explanation] = &[
         page: Some("operating/deletion.md#defaults-that-differ"),
     },
     Explanation {
-        code: "expired-records-kept",
-        meaning: "The default retention has expired records from before an upgrade. The broker keeps a copy, in case \
-                  the previous retention was longer.",
-        remedy: "If it was, set it again and run `ottla log stray adopt TOPIC --as NAME`. Repeat that with another \
-                 name while brokers have copies left.",
-        page: Some("operating/upgrades.md#records-from-before-an-upgrade"),
-    },
-    Explanation {
         code: "deletion-paused",
         meaning: "Deletion is paused, as after a restore, so disks grow.",
         remedy: "Check what would be deleted with `ottla cluster resume-deletion --dry-run`. Correct outdated topic \

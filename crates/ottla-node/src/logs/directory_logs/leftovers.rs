@@ -88,11 +88,11 @@ impl DirectoryLogs {
         Ok(())
     }
 
-    /// Expired and evicted segments go with their topic.
+    /// Evicted segments go with their topic.
     fn delete_copies_of_deleted_topics(&self, image: &Image) -> anyhow::Result<()> {
         let disk = &**self.directory.disk();
         for stray in stray_listing::directories(disk, self.directory.path())? {
-            if (stray.is_expired || stray.awaits_bucket)
+            if stray.awaits_bucket
                 && read_topic_id(disk, &stray.path)?.is_some_and(|topic_id| image.has_deleted(topic_id))
             {
                 delete_stray(disk, &stray.path, StrayDeletion::TopicDeleted)?;

@@ -1,11 +1,10 @@
 use std::time::Duration;
 
-use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
 use super::fixture::*;
-use crate::directory::stray_listing;
 use crate::disk::Disk as _;
-use crate::{AgeExceptions, Error, Log, LogConfig, StraySource};
+use crate::{Error, Log, LogConfig};
 
 fn delete(log: &mut Log, high_watermark: i64, now: i64) -> usize {
     let deletion = log.delete_old_segments(Offset(high_watermark), Timestamp(now)).unwrap();
@@ -37,31 +36,6 @@ fn segments_older_than_retention_ms_are_deleted() {
     assert_eq!(log.log_start_offset(), Offset(2));
     assert_eq!(read_all(&log.reader()), numbers(2..6));
     assert!(matches!(read(&log.reader(), 1, 6), Err(Error::OffsetOutOfRange { .. })));
-}
-
-#[test]
-fn expired_segments_from_before_a_time_leave_one_copy_that_survives_a_power_cut() {
-    let fixture = Fixture::with(LogConfig { retention_ms: Some(1000), ..LogConfig::default() });
-    let mut log = three_segments(&fixture);
-    log.assign_topic_id(TopicId(Uuid([7; 16]))).unwrap();
-    log.advance_log_start_offset(Offset(1), Offset(6), REQUESTED).unwrap();
-
-    for now in [1102, 5000] {
-        let exceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_until: Some(Timestamp(102)) };
-        let deletion = log.expired(Offset(6), exceptions, Timestamp(now)).and_then(|it| log.delete(it)).unwrap();
-        deletion.rename().unwrap();
-        deletion.remove().unwrap();
-    }
-
-    assert_eq!(log.log_start_offset(), Offset(6));
-    for seed in 0..20 {
-        let disk = fixture.after_power_cut(seed).disk;
-        let [copy] = &stray_listing::directories(&*disk, "/data".as_ref()).unwrap()[..] else { panic!("not one copy") };
-        assert!(copy.is_expired && copy.reason.is_none());
-        assert_eq!(crate::expired_under(&*disk, &copy.path), Some(Duration::from_secs(1)));
-        let content = StraySource::open(disk, &copy.path).unwrap().measure().unwrap().unwrap();
-        assert_eq!((content.offsets, content.skipped_bytes), (Offset(1)..Offset(4), 0));
-    }
 }
 
 #[test]

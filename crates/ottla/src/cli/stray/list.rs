@@ -60,14 +60,12 @@ pub(super) fn run(list: &List) -> anyhow::Result<()> {
     Ok(())
 }
 
-const EXPIRED: &str = "records from before the upgrade that the default retention has expired";
 const AWAITS_BUCKET: &str = "evicted records, which the node deletes once it has found them in the bucket";
 
 fn add_rows(log_dir: &Path, rows: &mut Vec<Row>) -> disk::Result<()> {
     let mut add = |strays: Vec<Stray>, default_reason: &str| {
-        for Stray { path, bytes, reason, is_expired, awaits_bucket } in strays {
+        for Stray { path, bytes, reason, awaits_bucket } in strays {
             let default_reason = if awaits_bucket { AWAITS_BUCKET } else { default_reason };
-            let default_reason = if is_expired { EXPIRED } else { default_reason };
             rows.push(Row { path, bytes, reason: reason.unwrap_or_else(|| default_reason.to_owned()) });
         }
     };

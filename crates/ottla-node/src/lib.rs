@@ -62,7 +62,7 @@ pub use data_threads::{DataThreads, RuntimeStarter};
 pub use environment::Environment;
 pub use lifecycle::Node;
 pub use listeners::ListenError;
-pub use logs::{downgrade_log_directories, salvage_partition};
+pub use logs::salvage_partition;
 pub use ottla_broker::Loggers;
 pub use quorum::{RebuildOptions, Rebuilt, rebuild_metadata, recover_quorum};
 pub use security::{bucket_errors, sasl_errors, security_warnings, tls_errors};

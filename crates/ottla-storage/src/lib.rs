@@ -8,7 +8,7 @@
 //! - `salvage/`: [`Salvage`], which removes the corrupt batches of a log that nothing can repair.
 //! - [`directory`]: one entry of `log.dirs`, with its lock, health and disk space. [`flush`]: makes its writes durable.
 //! - `ballast.rs`: its reserve for a full disk. `handover.rs`: the end of a move between two of them.
-//! - [`manifest`]: what a log directory knows about itself and its partitions.
+//! - [`manifest`]: what a log directory knows about itself and its partitions. `migrate/`: writes it for an older release's.
 //! - `journal/`: [`Journal`], with which one sync serves small appends to many logs.
 //! - `due/`: [`DueIndex`], the delayed records of a log that is read as a queue.
 //! - [`disk`]: the seam to the file system. [`inspect`]: reads a log's files for command-line tools.
@@ -33,6 +33,7 @@ pub mod inspect;
 mod journal;
 mod log;
 pub mod manifest;
+mod migrate;
 mod producers;
 mod reader;
 mod recovery;

@@ -67,9 +67,6 @@ pub(super) async fn stop(node: &Node) {
     for directory in closed {
         is_clean &= mark_clean_shutdown(workers, directory, marker).await;
     }
-    if is_clean && node.storage.directories.may_roll_back(&node.quorum.image()) {
-        join_all(node.storage.directories.all().map(|it| admit_older_releases(workers, it.clone()))).await;
-    }
     if is_clean {
         tracing::info!("shut down cleanly");
     }
@@ -149,13 +146,6 @@ async fn mark_clean_shutdown(
         "failed to close log directory; the next startup will recover its logs"
     );
     false
-}
-
-async fn admit_older_releases(workers: &dyn Workers, directory: Arc<LogDirectory>) {
-    // An older release says what to do if this has failed.
-    if let Err(error) = run_within(CLOSE_MAX, workers, move || Ok(directory.admit_older_releases()?)).await {
-        tracing::debug!(%error, "failed to write the files of older releases");
-    }
 }
 
 /// Runs `work` on a worker, and stops waiting for it after `time_max`.

@@ -7,14 +7,13 @@
 //! - `recover.rs`: opens the existing logs at startup. `moves/`: hands a log over from one directory to another.
 //! - `failures.rs`: handles a failed log directory. `disk_space.rs`: handles a full disk.
 //! - `siblings.rs`: lets a start notice that one log directory is an old copy.
-//! - `salvage.rs`: salvages a corrupt log while the node is stopped. `downgrade.rs`: prepares it for an older release.
+//! - `salvage.rs`: salvages a corrupt log while the node is stopped.
 
 mod checkpoints;
 mod deletion_reason;
 mod directories;
 mod directory_logs;
 mod disk_space;
-mod downgrade;
 mod failures;
 mod moves;
 mod node_logs;
@@ -40,7 +39,6 @@ use crate::context::NodeContext;
 pub(crate) use deletion_reason::{DeletionReason, Recorded};
 pub(crate) use directories::LogDirectories;
 pub(crate) use directory_logs::{DirectoryLogs, HighWatermarks, RecoveredLog};
-pub use downgrade::downgrade_log_directories;
 pub(crate) use node_logs::{NodeLogs, PlacementError};
 pub(crate) use removals::Removal;
 pub use salvage::salvage_partition;

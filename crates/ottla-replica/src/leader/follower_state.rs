@@ -161,7 +161,7 @@ impl FollowerState {
         self.counted(AckLevel::Appended).map_or(is_gone, |end| end <= offset)
     }
 
-    /// The follower's durable log start. `None` until it has fetched in this epoch, and if its version does not tell it.
+    /// The follower's durable log start. `None` until it has fetched in this epoch, and if its Fetch does not tell it.
     pub(crate) fn log_start(&self) -> Option<Offset> {
         self.log_start
     }

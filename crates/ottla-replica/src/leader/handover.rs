@@ -18,8 +18,8 @@ use crate::{AckLevel, FetchPosition};
 /// The longest wait of a successor, and the longest time whose records with `acks=1` a handover gives up.
 const HANDOVER_MAX: Duration = Duration::from_secs(15);
 
-/// The most changes of the partition from the first proposal on. A controller of an older version accepts each
-/// proposal, and ignores the successor in it.
+/// The most changes of the partition from the first proposal on. It ends a handover whose proposals the
+/// controller accepts without electing the successor.
 const CHANGES_MAX: i32 = 4;
 
 /// The time after its last Fetch at which a successor counts as gone. It retries at least once a second.

@@ -10,11 +10,9 @@ use crate::directory::open_error::OpenError;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::meta_properties::META_PROPERTIES_FILE;
 use crate::formats::own_files::SMALL_FILE_LEN_MAX;
+use crate::migrate::HIDDEN_INODE_FILE;
 
 const INODE_FILE: &str = "directory_inode";
-
-/// Its name in older releases. The check comes before their files are imported.
-const HIDDEN_INODE_FILE: &str = ".directory_inode";
 
 /// Checks that `directory`, which has `meta.properties`, is no such copy.
 pub(super) fn check(disk: &dyn Disk, directory: &Path) -> Result<(), OpenError> {

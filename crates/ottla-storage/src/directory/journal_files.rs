@@ -1,7 +1,7 @@
 //! What a log directory knows of the journal's two files: their [`Names`], and their [`JournalId`].
 //!
 //! Their usual names are also those of two partitions of a topic that is called `journal`. The files make way only for such
-//! a topic, because older releases must find them when a node is rolled back after a crash.
+//! a topic.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +14,7 @@ use crate::disk::{self, Disk, EntryKind, Open, retry_read};
 pub(crate) struct JournalId(pub(crate) u64);
 
 impl JournalId {
-    /// The upper bits of the ids whose files have labels. In those of older versions they are random too.
+    /// The upper bits of the ids whose files have labels. In those without labels they are random too.
     const LABELLED: u64 = 0x4a4c << 48;
     const RANDOM_BITS: u64 = (1 << 44) - 1;
 

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! read meta.properties -> lock -> read meta.properties again
-//!     -> read the manifest -> count the start in it -> write meta.properties if new
+//!     -> migrate if old -> read the manifest -> count the start in it -> write meta.properties if new
 //!     -> replay the journal -> open the logs
 //! ```
 
@@ -46,10 +46,11 @@ use crate::disk::{self, Disk, FileSystem, Lock, TEMPORARY_SUFFIX, atomic_write, 
 use crate::error::DirectoryFailure;
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
-use crate::formats::own_files::SMALL_FILE_LEN_MAX;
+use crate::formats::own_files::{SMALL_FILE_LEN_MAX, is_small_file};
 use crate::formats::partition_folder::PartitionFolder;
-use crate::manifest::store::{self, Found, ManifestStore};
-use crate::manifest::{Checkpoint, MANIFEST_FILES, Manifest, ManifestError, legacy};
+use crate::manifest::store::ManifestStore;
+use crate::manifest::{Checkpoint, MANIFEST_FILES, Manifest, ManifestError, fence};
+use crate::migrate;
 
 pub use lock::LogDirectoryOptions;
 pub use open_error::OpenError;
@@ -85,7 +86,7 @@ pub struct LogDirectory {
     /// `None` in a new directory until the node's cluster is known.
     cluster_id: Mutex<Option<String>>,
     manifest: ManifestStore,
-    found: Found,
+    clean_shutdown: Option<CleanShutdown>,
     has_alternate_journal_names: AtomicBool,
     is_new: bool,
     last_active_at: Option<Timestamp>,
@@ -132,15 +133,20 @@ impl LogDirectory {
 
         let ballast = Arc::new(Ballast::new(disk.clone(), file_system.clone(), &path, ballast_bytes)?);
         let last_active_at = last_active_at(&*disk, &path);
+        let fence = fence::read(&*disk, &path);
+        if let Ok(Some(fence)) = fence {
+            migrate::run(&*disk, &ballast, &path, directory_id, is_new, fence)?;
+        }
         // Written before meta.properties, since a directory with only that is taken for Apache Kafka's.
-        let (manifest, found) = ManifestStore::open(disk.clone(), ballast.clone(), &path, directory_id, is_new)?;
+        let (manifest, clean_shutdown) =
+            ManifestStore::open(disk.clone(), ballast.clone(), &path, directory_id, is_new, fence)?;
         if let Some(cluster_id) = cluster_id.as_ref().filter(|_| existing_id.is_none()) {
             let properties =
                 MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id: Some(directory_id) };
             write_meta_properties(&*disk, &ballast, &path, &properties)?;
         }
 
-        remove_temporary_files(&*disk, &path)?;
+        remove_leftover_files(&*disk, &path)?;
         hard_links::claim(&*disk, &path)?;
         let has_alternate_journal_names = Names::find(&*disk, &path)? == Names::Alternate;
         if has_alternate_journal_names {
@@ -160,7 +166,7 @@ impl LogDirectory {
             directory_id,
             cluster_id: Mutex::new(cluster_id),
             manifest,
-            found,
+            clean_shutdown,
             has_alternate_journal_names: AtomicBool::new(has_alternate_journal_names),
             is_new,
             last_active_at,
@@ -238,7 +244,7 @@ impl LogDirectory {
 
     /// The mark that the last run left at its clean shutdown; `None` after a crash, and in a new directory.
     pub fn clean_shutdown(&self) -> Option<CleanShutdown> {
-        self.found.clean_shutdown
+        self.clean_shutdown
     }
 
     /// The manifest after its last change. Does not block.
@@ -263,7 +269,7 @@ impl LogDirectory {
 
     /// The other log directories that the one at `path` has ever been used with. It need not be open.
     pub fn noted_directories(disk: &dyn Disk, path: &Path) -> Result<Vec<DirectoryId>, ManifestError> {
-        store::read_siblings(disk, path)
+        migrate::read_siblings(disk, path)
     }
 
     /// The number of this start. It is larger than that of every earlier start on this directory.
@@ -325,20 +331,9 @@ impl LogDirectory {
         self.write(|| self.manifest.close(mark))
     }
 
-    /// Lets the releases without manifests start on the directory, durably. Nothing may be written afterwards.
-    pub fn admit_older_releases(&self) -> Result<(), ReplaceError> {
-        self.write(|| self.manifest.export(self.journal_names() == Names::Alternate))
-    }
-
-    /// Undoes what the opening has told later starts. It is for callers that have opened no log.
+    /// Restores the mark of a clean shutdown that the opening has removed. It is for callers that have opened no log.
     pub fn leave_as_found(&self) -> Result<(), ReplaceError> {
-        if let Some(mark) = self.found.clean_shutdown {
-            self.mark_clean_shutdown(mark)?;
-        }
-        if self.found.admitted_older {
-            self.admit_older_releases()?;
-        }
-        Ok(())
+        self.clean_shutdown.map_or(Ok(()), |mark| self.mark_clean_shutdown(mark))
     }
 
     /// Lists the partitions' folders.
@@ -433,9 +428,10 @@ fn last_active_at(disk: &dyn Disk, directory: &Path) -> Option<Timestamp> {
     names.iter().filter_map(|name| disk.modified_at(&directory.join(name)).ok()?).max()
 }
 
-/// Removes the temporary files that a crash left while a file was being replaced.
-fn remove_temporary_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
-    for entry in disk.list(directory)?.iter().filter(|entry| !entry.is_dir && is_temporary(&entry.name)) {
+/// Removes the temporary files that a crash left while a file was being replaced, and those that a migration has made obsolete.
+fn remove_leftover_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
+    let is_leftover = |name: &str| is_temporary(name) || migrate::is_obsolete(name);
+    for entry in disk.list(directory)?.iter().filter(|entry| !entry.is_dir && is_leftover(&entry.name)) {
         disk.remove_file(&directory.join(&entry.name))?;
     }
     Ok(())
@@ -447,7 +443,7 @@ fn is_temporary(name: &str) -> bool {
         || name.ends_with("-checkpoint")
         || [META_PROPERTIES_FILE, DIRECTORY_ID_FILE].contains(&name)
         || MANIFEST_FILES.contains(&name)
-        || legacy::is_unhidden(name)
+        || is_small_file(name)
 }
 
 #[cfg(test)]

@@ -164,7 +164,7 @@ fn has_newer_copy(copies: Copies, standing: Standing) -> bool {
     }
 }
 
-/// Version 0.4 wrote no markers, so its logs count as closed where they end.
+/// A log that has never had markers counts as closed where it ends with a snapshot.
 fn last_closed(findings: &Findings, head: Head) -> Option<ClosedMarker> {
     if findings.closed.is_some() || head.is_recorded() || !findings.looks_closed {
         return findings.closed;

@@ -111,7 +111,7 @@ pub(crate) struct Findings {
     /// The highest offset that a marker proves to have been durable.
     pub(crate) marked_end: Offset,
     pub(crate) closed: Option<ClosedMarker>,
-    /// True if it ends with a snapshot and is no unfinished copy. Version 0.4 left no other sign of a clean shutdown.
+    /// True if it ends with a snapshot and is no unfinished copy. A log without markers has no other sign of a clean shutdown.
     pub(crate) looks_closed: bool,
     /// True if it is compacted, but not by us. Kafka's compaction leaves gaps between segments.
     pub(crate) may_be_compacted_by_kafka: bool,

@@ -10,7 +10,7 @@ use crate::formats::survey::HeadSigns;
 pub(super) enum Head {
     /// Its marker or a manifest has each deletion on record.
     Recorded(Offset),
-    /// Only the checkpoint or a leftover index knows it, as after a run of Kafka, or of a version without markers.
+    /// Only the checkpoint or a leftover index knows it, as in a log that has never had a marker, such as one of Kafka.
     Inferred(Offset),
     /// The same, but its last owner was deleting segments. It may have crashed before it wrote the checkpoint.
     Deleting(Offset),

@@ -1,7 +1,7 @@
 //! [`Fingerprints`]: the first batch with records of each segment of a log.
 //!
-//! One is created with the segment's first records, and removed, durably, before its log gives the segment other ones. Older
-//! versions do neither, but they remove [`Marker::FingerprintsCurrent`].
+//! One is created with the segment's first records, and removed, durably, before its log gives the segment other ones.
+//! [`Marker::FingerprintsCurrent`] vouches for both. A log lacks it when it is new or brought in, or has failed to take a fingerprint.
 
 use std::path::Path;
 
@@ -17,7 +17,7 @@ pub(crate) struct Fingerprints {
     pub(crate) all: Vec<Fingerprint>,
     /// See [`Marker::FirstControlBatch`].
     pub(crate) first_markers: Vec<(Offset, u32)>,
-    /// False if an older version may have changed their segments.
+    /// False if some may be missing or outdated.
     pub(crate) are_current: bool,
 }
 

@@ -4,7 +4,7 @@
 //! an operator has put back any segment below it. Unlike `log-start-offset-checkpoint`, the renames take no disk space,
 //! and the file stays with a directory that is moved by hand. Nothing is deleted because of it.
 //!
-//! The metadata log has none. Nor has a log of Kafka or of an older version, until a partition has opened it.
+//! The metadata log has none. Nor has a log that is brought in, such as one of Kafka, until a partition has opened it.
 
 use std::path::Path;
 

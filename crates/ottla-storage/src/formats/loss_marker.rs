@@ -1,7 +1,7 @@
 //! The files `loss-<first offset>-<end offset>.<state>`: offsets whose records a log has lost.
 //!
 //! A final loss that has ended leaves `former-loss-<first offset>-<end offset>`, because a mirror may still lack its
-//! records. So does the lost end of a mirrored log. Older versions ignore that file.
+//! records. So does the lost end of a mirrored log.
 
 use std::io::IoSlice;
 use std::ops::Range;

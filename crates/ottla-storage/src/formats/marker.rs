@@ -1,7 +1,7 @@
 //! [`Marker`]: the files in a partition's directory whose names are their whole content.
 //!
 //! They travel with a directory that is moved by hand, a full disk can take them, and no write can tear them. Each change
-//! is durable after the next sync of the directory. Older versions ignore those that they do not know.
+//! is durable after the next sync of the directory.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ pub(crate) enum Marker {
         base_offset: Offset,
         crc: u32,
     },
-    /// No fingerprint is outdated. Older versions, which would not keep them true, remove this one.
+    /// No fingerprint is outdated, and none is missing above the recovery point.
     FingerprintsCurrent,
     Compacted(CompactionMarker),
     /// Compaction has removed a tombstone or a transaction marker.
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_names_of_earlier_releases_are_markers_and_similar_ones_are_not() {
+    fn the_stored_names_are_markers_and_similar_ones_are_not() {
         let check = |names: &str, is_marker| {
             for name in names.replace('N', "00000000000000000042").split(' ') {
                 assert_eq!(Marker::parse(name).is_some(), is_marker, "{name}");

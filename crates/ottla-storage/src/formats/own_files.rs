@@ -15,6 +15,12 @@ pub(crate) const LOCK_FILE: &str = ".lock";
 /// The file that names the log directory which uses the target of a link.
 pub(crate) const OWNER_FILE: &str = "linked-from";
 
+/// The small files that a node keeps beside the manifest.
+pub(crate) const SMALL_FILES: [&str; 4] = ["clock_jumps", "cluster_position", "directory_inode", "restored"];
+
+/// The beginning of the name of the position's spare, which is one of them too.
+pub(crate) const SPARE_POSITION: &str = "cluster_position.";
+
 /// The suffixes of a file that is being written, replaced or deleted.
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
 
@@ -36,6 +42,11 @@ const FIXED_NAMES: [&str; 14] = [
     "stray-log-start",
     "unverified",
 ];
+
+/// True if `name` is one of the small files beside the manifest.
+pub(crate) fn is_small_file(name: &str) -> bool {
+    SMALL_FILES.contains(&name) || name.starts_with(SPARE_POSITION)
+}
 
 /// True if a partition's directory or a stray one may have a file called `name`.
 pub(crate) fn is_of_partition(name: &str) -> bool {

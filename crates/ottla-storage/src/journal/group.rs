@@ -9,7 +9,7 @@
 //! Sequence numbers count the groups of a journal. The groups below the *first needed* one are synced in their segments.
 //!
 //! The first page of each file is its *label*: a group without entries that is never needed, and never overwritten. It
-//! tells a file that was zeroed or emptied from an unused one. Older versions skip labels, and write none.
+//! tells a file that was zeroed or emptied from an unused one.
 
 use bytes::{Buf, BufMut};
 use ottla_base::Offset;

@@ -35,7 +35,7 @@ impl Scan {
             }
         }
 
-        // A journal counts only once both files have their labels. That of an older version has none, and may be empty.
+        // A journal counts only once both files have their labels. One whose id promises none may be empty.
         let labels = scan.groups.iter().filter(|group| group.header == LABEL).count();
         scan.is_damaged |= id.has_labels() && labels < 2;
 

@@ -1,6 +1,6 @@
 //! The *confirmed* log start offset: the part of the log start offset that was decided for this very log.
 //!
-//! The two differ only if the offset comes from an older version's checkpoint, which may be another log's.
+//! The two differ only if the offset comes from Kafka's checkpoint file alone, which may be another log's.
 //! The records between them are hidden, but their segments stay and followers are
 //! not told to delete them, until a client, a leader or retention passes them.
 

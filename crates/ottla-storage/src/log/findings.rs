@@ -89,7 +89,7 @@ impl Log {
         end_offset <= self.log_start_offset() && (is_below_marker || was_missing())
     }
 
-    /// A salvage, or a compaction by an older version, also changes a segment, but adds no record and fills no gap.
+    /// A salvage, or a compaction that has left no marker, also changes a segment, but adds no record and fills no gap.
     fn segments_older_than(&self, marker: &CompactionMarker) -> Result<Vec<Offset>> {
         let mut changed = Vec::new();
         let mut records = 0;

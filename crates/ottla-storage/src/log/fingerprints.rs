@@ -74,7 +74,7 @@ impl Log {
         })
     }
 
-    /// True if an older version has given the segment of `fingerprint`, one of `known`, other records.
+    /// True if the `known` fingerprints are not current, and the segment of `fingerprint` has other records.
     pub(super) fn is_outdated(&self, fingerprint: &Fingerprint, known: &Fingerprints) -> bool {
         let segments = self.segments();
         let segment = &segments_from(&segments, fingerprint.base_offset)[0];
@@ -82,7 +82,7 @@ impl Log {
         !known.are_current && has_batches && !segment.matches(self.disk(), fingerprint)
     }
 
-    /// After an older version, removes the outdated fingerprints, takes those above the recovery point, and marks all as current.
+    /// Makes the fingerprints current if they are not: removes the outdated ones, and takes those above the recovery point.
     pub(super) fn renew_fingerprints(&self, known: &Fingerprints) -> Result<()> {
         if known.are_current {
             return Ok(());

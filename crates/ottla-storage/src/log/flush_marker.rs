@@ -2,7 +2,7 @@
 //!
 //! A sole replica has it from the first flush of a segment to the next checkpoint. After a crash in between, a segment that
 //! somebody has removed would otherwise pass for one that never reached the disk. The file is not synced, because only its
-//! presence proves something. Its suffix makes an older version, which would not keep it true, remove it.
+//! presence proves something.
 
 use std::path::Path;
 

@@ -42,7 +42,7 @@ impl Log {
         found
     }
 
-    /// See [`Added`]. An older version has left out fingerprints, so nothing is found unless they are current.
+    /// See [`Added`]. A missing fingerprint proves something only if they are current.
     pub(super) fn find_added(&self, known: &Fingerprints) -> Option<Added> {
         let segments = self.segments();
         let flushed = segments.partition_point(|segment| segment.base_offset() < self.durable_offset()).max(1);

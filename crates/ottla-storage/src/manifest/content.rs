@@ -48,8 +48,8 @@ pub struct Header {
     pub old_copy_count: u16,
     /// True if the rows may lack recovery points that the directory has had, until they are gathered again.
     pub has_lost_recovery_points: bool,
-    /// True if a release without manifests has used the directory.
-    pub is_imported: bool,
+    /// True if the manifest began with a migration. Only version 0.6 reads this, and it rejects a header without it.
+    pub(crate) is_imported: bool,
 }
 
 /// The state of a log directory's recovery points. A later one is greater.
@@ -84,7 +84,7 @@ pub struct Departure {
     pub to: DirectoryId,
 }
 
-/// The facts about one partition. `None` is what an older release has not stored, or what has yet to be gathered.
+/// The facts about one partition. `None` is what has yet to be gathered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Row {
     /// The topic that the row is about. Its name passes to another one when it is deleted and created again.
@@ -148,7 +148,7 @@ impl Checkpoint {
 
 impl Manifest {
     /// The manifest of a directory that no node has started on.
-    pub(super) fn new(directory_id: DirectoryId) -> Manifest {
+    pub(crate) fn new(directory_id: DirectoryId) -> Manifest {
         let header = Header {
             directory_id,
             start_counter: 0,
@@ -180,6 +180,13 @@ impl Manifest {
     /// The offsets of all partitions that have one, in the order of their names.
     pub fn offsets(&self, checkpoint: Checkpoint) -> impl Iterator<Item = (&TopicPartition, Offset)> {
         self.rows.iter().filter_map(move |(name, row)| Some((name, row.offset(checkpoint)?)))
+    }
+
+    /// See [`Notes::is_start_unconfirmed`].
+    pub(super) fn set_unconfirmed_start(&mut self, name: TopicPartition, offset: Offset) {
+        let row = self.rows.entry(name).or_default();
+        row.log_start = Some(offset);
+        row.notes.is_start_unconfirmed = offset > Offset::ZERO;
     }
 }
 

@@ -31,11 +31,11 @@ const CHECKSUM_LEN: usize = 9;
 /// A row without the names of its fields, which would double the size of the file.
 type RowLine = (TopicName, PartitionIndex, Option<TopicId>, [Option<Offset>; 4], Option<Notes>);
 
-/// The reason that a log directory's manifest cannot be read or imported.
+/// The reason that a log directory's manifest cannot be read.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ManifestError {
     /// A later release has written it.
-    #[error("{} is of a newer release: run that release, or its `ottla log downgrade`", .0.display())]
+    #[error("{} is of a newer release: run that release", .0.display())]
     Version(PathBuf),
     /// There is no manifest, and the start counter is not a number. This start could be taken for an earlier one.
     #[error("read {}: {found:?} is not a number", path.display())]
@@ -52,7 +52,7 @@ pub enum ManifestError {
 
 /// The state of both files.
 #[derive(Debug)]
-pub(super) struct Copies {
+pub(crate) struct Copies {
     paths: [PathBuf; 2],
     /// The highest in either.
     sequence: u64,
@@ -72,7 +72,7 @@ impl Manifest {
 impl Copies {
     /// Reads the files, and returns the newest manifest of the directory `id`, or of any. A copy with the `last_counter` of the
     /// fence is preferred, because the other may be from a clone that has run elsewhere. Errors: it may be in a copy that cannot be read.
-    pub(super) fn read(
+    pub(crate) fn read(
         disk: &dyn Disk,
         directory: &Path,
         id: Option<DirectoryId>,
@@ -110,7 +110,7 @@ impl Copies {
     }
 
     /// Writes both copies, durably. After an error a start may find the old manifest or the new one.
-    pub(super) fn write(&mut self, disk: &dyn Disk, manifest: &Manifest) -> disk::Result<()> {
+    pub(crate) fn write(&mut self, disk: &dyn Disk, manifest: &Manifest) -> disk::Result<()> {
         self.sequence += 1;
         let bytes = encode(self.sequence, manifest).expect("all keys are strings, and a vector takes all bytes");
 

@@ -4,16 +4,16 @@
 //!
 //! - `content.rs`: [`Manifest`], a header and a row for each partition. `runs.rs`: a part of the header.
 //! - `copies.rs`: its two files. `store.rs`: reads them at a start, and changes them.
-//! - `fence.rs`: keeps older releases out. `legacy.rs`: imports and exports the files that they have in its place.
+//! - `fence.rs`: keeps older releases out. `checkpoints.rs`: Kafka's files, which repeat some of its offsets.
 
+pub(crate) mod checkpoints;
 mod content;
-mod copies;
+pub(crate) mod copies;
 pub(crate) mod fence;
-pub(crate) mod legacy;
 mod runs;
 pub(crate) mod store;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use content::{Checkpoint, Departure, EpochJump, Header, Manifest, Notes, Revision, Row, Rows, Sibling};
 pub use copies::{MANIFEST_FILES, ManifestError};

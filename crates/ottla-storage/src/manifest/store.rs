@@ -5,21 +5,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use ottla_base::{DirectoryId, Offset, TopicPartition, Uuid};
+use ottla_base::{DirectoryId, Offset, TopicPartition};
 use parking_lot::Mutex;
 
+use super::checkpoints::CheckpointFiles;
 use super::content::{Checkpoint, Manifest};
 use super::copies::{Copies, MANIFEST_FILES, ManifestError};
-use super::fence::{self, FENCE_FILE, Fence, FenceState};
-use super::legacy::LegacyFiles;
+use super::fence::{self, FENCE_FILE, Fence};
 use crate::ballast::Ballast;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
+use crate::formats::own_files::SMALL_FILE_LEN_MAX;
 use crate::formats::partition_folder::PartitionFolder;
 
 const CHECKPOINTS: [Checkpoint; 3] = [Checkpoint::RecoveryPoint, Checkpoint::LogStartOffset, Checkpoint::HighWatermark];
-
-const MARKER_LEN_MAX: u64 = 64 << 10;
 
 /// The manifest on disk, and in memory.
 #[derive(Debug)]
@@ -40,15 +39,6 @@ struct Writer {
     is_dirty: bool,
 }
 
-/// The state in which a start has found a log directory.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Found {
-    /// `None` after a crash, and in a new directory.
-    pub(crate) clean_shutdown: Option<CleanShutdown>,
-    /// True if an older release could have started on it.
-    pub(crate) admitted_older: bool,
-}
-
 /// True if Ottla has used `directory`. Kafka has none of these files.
 pub(crate) fn exists(disk: &dyn Disk, directory: &Path) -> disk::Result<bool> {
     for name in MANIFEST_FILES.into_iter().chain([FENCE_FILE]) {
@@ -59,35 +49,25 @@ pub(crate) fn exists(disk: &dyn Disk, directory: &Path) -> disk::Result<bool> {
     Ok(false)
 }
 
-/// The other log directories that `directory`, which need not be open, has ever been used with.
-pub(crate) fn read_siblings(disk: &dyn Disk, directory: &Path) -> Result<Vec<DirectoryId>, ManifestError> {
-    let mut manifest = Manifest::new(DirectoryId(Uuid::default()));
-    match Manifest::read(disk, directory)? {
-        Some(stored) => manifest = stored,
-        None => LegacyFiles { disk, directory }.import_header(&mut manifest.header)?,
-    }
-    Ok(manifest.header.siblings.into_keys().collect())
-}
-
 impl ManifestStore {
-    /// Reads or imports the manifest, and counts a start. From then on a start finds a crash, and older releases do not start.
-    /// A directory `is_new` if it has no `meta.properties`.
+    /// Reads the manifest, and counts a start. From then on a start finds a crash. Also returns the mark of the last shutdown, if that
+    /// was clean. A directory `is_new` if it has no `meta.properties`. An invalid `fence` is an error only without a manifest.
     pub(crate) fn open(
         disk: Arc<dyn Disk>,
         ballast: Arc<Ballast>,
         directory: &Path,
         directory_id: DirectoryId,
         is_new: bool,
-    ) -> Result<(ManifestStore, Found), ManifestError> {
-        let legacy = LegacyFiles { disk: &*disk, directory };
-        let fence = fence::read(&*disk, directory);
+        fence: Result<Option<Fence>, ManifestError>,
+    ) -> Result<(ManifestStore, Option<CleanShutdown>), ManifestError> {
+        let checkpoints = CheckpointFiles { disk: &*disk, directory };
         let last_counter = fence.as_ref().ok().and_then(|fence| Some(fence.as_ref()?.start_counter));
         let (copies, stored) = Copies::read(&*disk, directory, Some(directory_id), last_counter)?;
         let fence = match fence {
             Err(ManifestError::StartCounter { .. }) if stored.is_some() => None,
             read => read?,
         };
-        let marker = read_file(&*disk, &directory.join(CLEAN_SHUTDOWN_FILE), MARKER_LEN_MAX)?;
+        let marker = read_file(&*disk, &directory.join(CLEAN_SHUTDOWN_FILE), SMALL_FILE_LEN_MAX)?;
 
         if is_new && fence.is_some() && copies.are_gone() {
             let directory = directory.display();
@@ -96,16 +76,12 @@ impl ManifestStore {
 
         let mut empty = Manifest::new(directory_id);
         empty.header.start_counter = fence.map_or(0, |fence| fence.start_counter);
-        let manifest = match stored.filter(|stored| !is_outdated(stored, fence)) {
-            Some(stored) => complete(legacy, stored, fence.is_some() && marker.is_none())?,
-            // Any hidden files are left from `rm -r data/*`.
+        let manifest = match stored {
+            Some(stored) => complete(checkpoints, stored, fence.is_some() && marker.is_none())?,
             None if is_new => empty,
-            None => import(legacy, &ballast, empty, fence, marker.as_deref().and_then(CleanShutdown::decode))?,
+            None => rebuild(checkpoints, empty, marker.as_deref().and_then(CleanShutdown::decode))?,
         };
-        let found = Found {
-            clean_shutdown: manifest.header.clean_shutdown,
-            admitted_older: !is_new && fence.is_some_and(|fence| fence.state != FenceState::Closed),
-        };
+        let clean_shutdown = manifest.header.clean_shutdown;
 
         let writer = Mutex::new(Writer { copies, is_dirty: false });
         let current = ArcSwap::from_pointee(manifest);
@@ -115,12 +91,11 @@ impl ManifestStore {
             manifest.header.clean_shutdown = None;
         })?;
 
-        store.legacy().remove_hidden()?;
         if marker.is_some() {
             store.disk.remove_file(&directory.join(CLEAN_SHUTDOWN_FILE))?;
             store.disk.sync_dir(directory)?;
         }
-        Ok((store, found))
+        Ok((store, clean_shutdown))
     }
 
     /// The manifest after the last change.
@@ -152,7 +127,7 @@ impl ManifestStore {
         self.ballast.with_room(|| {
             // This comes first, so that no crash leaves an entry in it whose row is gone.
             if has_new_starts {
-                self.legacy().export_checkpoints(&new, &[Checkpoint::LogStartOffset])?;
+                self.checkpoints().write(&new, &[Checkpoint::LogStartOffset])?;
             }
             writer.copies.write(&*self.disk, &new)?;
             if new.header.start_counter != old.header.start_counter {
@@ -183,25 +158,10 @@ impl ManifestStore {
     /// Records a clean shutdown, durably, also in the files that Kafka has for it.
     pub(crate) fn close(&self, mark: CleanShutdown) -> disk::Result<()> {
         self.ballast.with_room(|| {
-            self.legacy().export_checkpoints(&self.current(), &CHECKPOINTS)?;
+            self.checkpoints().write(&self.current(), &CHECKPOINTS)?;
             atomic_write(&*self.disk, &self.directory.join(CLEAN_SHUTDOWN_FILE), &mark.encode())
         })?;
         self.update(|manifest| manifest.header.clean_shutdown = Some(mark))
-    }
-
-    /// Writes the files of older releases, and lets those start. The manifest must not change afterwards.
-    pub(crate) fn export(&self, has_alternate_journal_names: bool) -> disk::Result<()> {
-        let _turn = self.writer.lock();
-        let manifest = self.current();
-        let header = &manifest.header;
-
-        self.ballast.with_room(|| {
-            if header.clean_shutdown.is_none() {
-                self.legacy().export_checkpoints(&manifest, &CHECKPOINTS)?;
-            }
-            self.legacy().export_hidden(&manifest)?;
-            fence::lift(&*self.disk, &self.directory, header.start_counter, header.journal, has_alternate_journal_names)
-        })
     }
 
     /// See [`Header::deleted`](super::Header::deleted).
@@ -213,22 +173,17 @@ impl ManifestStore {
         Ok(self.disk.list(&self.directory)?.into_iter().map(|entry| entry.name).filter(is_settled).collect())
     }
 
-    fn legacy(&self) -> LegacyFiles<'_> {
-        LegacyFiles { disk: &*self.disk, directory: &self.directory }
+    fn checkpoints(&self) -> CheckpointFiles<'_> {
+        CheckpointFiles { disk: &*self.disk, directory: &self.directory }
     }
-}
-
-/// True if an older release has run since `stored` was written.
-fn is_outdated(stored: &Manifest, fence: Option<Fence>) -> bool {
-    fence.is_some_and(|fence| fence.state == FenceState::Passed && fence.start_counter >= stored.header.start_counter)
 }
 
 /// Compares `stored` with Kafka's files, which an operator may have removed or brought in.
-fn complete(legacy: LegacyFiles<'_>, mut stored: Manifest, is_marker_removed: bool) -> disk::Result<Manifest> {
+fn complete(checkpoints: CheckpointFiles<'_>, mut stored: Manifest, is_marker_removed: bool) -> disk::Result<Manifest> {
     if is_marker_removed {
         stored.header.clean_shutdown = None;
     }
-    let Some(log_starts) = legacy.read_log_starts()? else { return Ok(stored) };
+    let Some(log_starts) = checkpoints.read(Checkpoint::LogStartOffset.file_name())? else { return Ok(stored) };
 
     // A log start deletes records, so it needs both witnesses. Either may be from a copy of the directory that has run elsewhere.
     for (name, row) in &mut stored.rows {
@@ -246,46 +201,28 @@ fn complete(legacy: LegacyFiles<'_>, mut stored: Manifest, is_marker_removed: bo
 
     for (name, offset) in log_starts {
         let is_unknown = offset > Offset::ZERO && !stored.rows.contains_key(&name);
-        if is_unknown && legacy.disk.entry(&legacy.directory.join(name.to_string()))?.is_some() {
-            set_unconfirmed_start(&mut stored, name, offset);
+        if is_unknown && checkpoints.disk.entry(&checkpoints.directory.join(name.to_string()))?.is_some() {
+            stored.set_unconfirmed_start(name, offset);
         }
     }
     Ok(stored)
 }
 
-/// Fills the `manifest` of a directory that is of an older release, or has lost both copies.
-fn import(
-    legacy: LegacyFiles<'_>,
-    ballast: &Ballast,
+/// Fills the `manifest` of a directory that has lost both copies.
+fn rebuild(
+    checkpoints: CheckpointFiles<'_>,
     mut manifest: Manifest,
-    fence: Option<Fence>,
     clean_shutdown: Option<CleanShutdown>,
 ) -> disk::Result<Manifest> {
-    let older = fence.filter(|fence| fence.state == FenceState::Passed);
     manifest.header.clean_shutdown = clean_shutdown;
     manifest.header.has_lost_recovery_points = true;
-    // This release writes them only at a shutdown.
-    if older.is_some() || clean_shutdown.is_some() {
-        legacy.import_ends(&mut manifest)?;
+    // They are written only at a shutdown.
+    if clean_shutdown.is_some() {
+        checkpoints.add_ends(&mut manifest)?;
     }
-    for (name, offset) in legacy.read_log_starts()?.unwrap_or_default() {
-        set_unconfirmed_start(&mut manifest, name, offset);
-    }
+    checkpoints.add_log_starts(&mut manifest)?;
 
-    let Some(older) = older else {
-        let directory = legacy.directory.display();
-        tracing::warn!(code = "checkpoint-invalid", %directory, "the manifest is missing or corrupt; using the checkpoints");
-        return Ok(manifest);
-    };
-    manifest.header.journal = older.journal;
-    manifest.header.is_imported = true;
-    legacy.import_hidden(&mut manifest)?;
-    ballast.with_room(|| legacy.unhide())?;
+    let directory = checkpoints.directory.display();
+    tracing::warn!(code = "checkpoint-invalid", %directory, "the manifest is missing or corrupt; using the checkpoints");
     Ok(manifest)
-}
-
-fn set_unconfirmed_start(manifest: &mut Manifest, name: TopicPartition, offset: Offset) {
-    let row = manifest.rows.entry(name).or_default();
-    row.log_start = Some(offset);
-    row.notes.is_start_unconfirmed = offset > Offset::ZERO;
 }

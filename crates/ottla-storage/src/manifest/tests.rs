@@ -1,4 +1,4 @@
-//! Tests of the manifest on the simulated disk: its copies, and the way from and back to older releases.
+//! Tests of the manifest on the simulated disk: its copies, and their loss.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,49 +8,42 @@ use ottla_base::{
     TopicName, TopicPartition, Uuid,
 };
 
-use super::fence::FENCE_FILE;
 use super::*;
-use crate::disk::sim::judge::{Judge, Promises};
 use crate::disk::sim::{SimDisk, SimOptions};
 use crate::disk::{Disk, atomic_write, ensure_dir, read_file};
 use crate::{CleanShutdown, LogDirectory, LogDirectoryOptions, OpenError};
 
-const DATA: &str = "/data";
-const TOPIC: TopicId = TopicId(Uuid([7; 16]));
-const MARK: CleanShutdown = CleanShutdown { broker_epoch: Some(BrokerEpoch(9)) };
+pub(crate) const DATA: &str = "/data";
+pub(crate) const TOPIC: TopicId = TopicId(Uuid([7; 16]));
+pub(crate) const MARK: CleanShutdown = CleanShutdown { broker_epoch: Some(BrokerEpoch(9)) };
 
 fn try_open(disk: &Arc<SimDisk>) -> Result<LogDirectory, OpenError> {
     let options = LogDirectoryOptions { path: DATA.into(), node_id: BrokerId(1), ballast_bytes: 0 };
     LogDirectory::open(disk.clone(), options, Some("cluster"), &SeededEntropy::new(1))
 }
 
-fn open(disk: &Arc<SimDisk>) -> LogDirectory {
+pub(crate) fn open(disk: &Arc<SimDisk>) -> LogDirectory {
     try_open(disk).unwrap()
 }
 
-fn path(name: &str) -> PathBuf {
+pub(crate) fn path(name: &str) -> PathBuf {
     Path::new(DATA).join(name)
 }
 
-fn put(disk: &SimDisk, name: &str, text: &str) {
+pub(crate) fn put(disk: &SimDisk, name: &str, text: &str) {
     atomic_write(disk, &path(name), text.as_bytes()).unwrap();
 }
 
-fn text(disk: &SimDisk, name: &str) -> Option<String> {
+pub(crate) fn text(disk: &SimDisk, name: &str) -> Option<String> {
     read_file(disk, &path(name), 1 << 20).unwrap().map(|bytes| String::from_utf8(bytes).unwrap())
 }
 
-fn hidden_files(disk: &SimDisk) -> Vec<String> {
-    let names = disk.list(Path::new(DATA)).unwrap().into_iter().map(|entry| entry.name);
-    names.filter(|name| name.starts_with('.')).collect()
-}
-
-fn name() -> TopicPartition {
+pub(crate) fn name() -> TopicPartition {
     TopicPartition::new(TopicName::new("t").unwrap(), PartitionIndex(3))
 }
 
 /// A directory whose manifest has a value in every field, after a clean shutdown.
-fn filled(disk: &Arc<SimDisk>) -> LogDirectory {
+pub(crate) fn filled(disk: &Arc<SimDisk>) -> LogDirectory {
     let directory = open(disk);
     ensure_dir(&**disk, &path("t-3")).unwrap();
     put(disk, "t-3/partition.metadata", &format!("version: 0\ntopic_id: {}", TOPIC.0));
@@ -83,18 +76,12 @@ fn filled(disk: &Arc<SimDisk>) -> LogDirectory {
 }
 
 /// The manifest without what every start changes.
-fn facts(directory: &LogDirectory) -> Manifest {
+pub(crate) fn facts(directory: &LogDirectory) -> Manifest {
     let mut manifest = Manifest::clone(&directory.manifest());
     manifest.header.start_counter = 0;
     manifest.header.clean_shutdown = None;
     manifest.header.is_imported = false;
     manifest
-}
-
-/// Counts a start as an older release does.
-fn run_older_release(disk: &SimDisk) {
-    let counter: u64 = text(disk, FENCE_FILE).unwrap().trim().parse().expect("an older release can start");
-    put(disk, FENCE_FILE, &format!("{}\n", counter + 1));
 }
 
 #[test]
@@ -214,95 +201,4 @@ fn without_both_copies_only_the_checkpoints_of_the_last_shutdown_count() {
         assert_eq!(row.recovery_point, (!has_crashed).then_some(Offset(100)));
         assert_eq!((row.log_start, row.notes.is_start_unconfirmed), (Some(Offset(12)), true));
     }
-}
-
-#[test]
-fn no_hidden_file_matters_unless_an_older_release_has_run() {
-    for is_exported in [false, true] {
-        let disk = SimDisk::new(SimOptions::default());
-        let directory = filled(&disk);
-        let expected = facts(&directory);
-        if is_exported {
-            directory.admit_older_releases().unwrap();
-        }
-        drop(directory);
-
-        // As `cp -r old/*` leaves it.
-        hidden_files(&disk).iter().for_each(|name| disk.remove_file(&path(name)).unwrap());
-        let copy = open(&disk);
-        assert_eq!((facts(&copy), copy.clean_shutdown()), (expected.clone(), Some(MARK)));
-
-        // As `rm -r data/*; cp -r saved/* data` leaves it.
-        let saved = [MANIFEST_FILES[0], MANIFEST_FILES[1], "cluster_position", "log-start-offset-checkpoint"]
-            .map(|it| (it, text(&disk, it).unwrap()));
-        copy.raise_start_counter(50).unwrap();
-        copy.update_manifest(|manifest| manifest.rows.clear()).unwrap();
-        put(&disk, "cluster_position", "42");
-        if is_exported {
-            copy.admit_older_releases().unwrap();
-        }
-        drop(copy);
-        saved.iter().for_each(|(name, content)| put(&disk, name, content));
-
-        let reset = open(&disk);
-        assert_eq!((facts(&reset), reset.start_counter()), (expected, 3));
-        assert_eq!(text(&disk, "cluster_position").unwrap(), "41");
-    }
-}
-
-#[test]
-fn every_fact_survives_the_way_back_to_an_older_release() {
-    let disk = SimDisk::new(SimOptions::default());
-    let directory = filled(&disk);
-    let expected = facts(&directory);
-    assert!(text(&disk, FENCE_FILE).unwrap().trim().parse::<u64>().is_err());
-    directory.admit_older_releases().unwrap();
-    drop(directory);
-
-    run_older_release(&disk);
-    assert_eq!(text(&disk, ".cluster_position").unwrap(), "41");
-    assert_eq!(text(&disk, ".epoch_jumps").unwrap(), format!("{} 3 50 10001\n", TOPIC.0));
-    put(&disk, ".cluster_position", "42");
-    put(&disk, ".cluster_position-42", "42");
-
-    let directory = open(&disk);
-    assert!(directory.manifest().header.is_imported);
-    assert_eq!((facts(&directory), directory.clean_shutdown(), directory.start_counter()), (expected, Some(MARK), 3));
-    assert_eq!(["cluster_position", "cluster_position.42"].map(|name| text(&disk, name).unwrap()), ["42"; 2]);
-    assert!(hidden_files(&disk).iter().all(|name| [".lock", FENCE_FILE].contains(&name.as_str())));
-}
-
-#[test]
-fn an_import_finds_the_topic_of_a_vanished_partition_and_no_other_topics_log_start() {
-    let disk = SimDisk::new(SimOptions::default());
-    filled(&disk).admit_older_releases().unwrap();
-    run_older_release(&disk);
-    put(&disk, "log-start-offset-checkpoint", "0\n1\nt 3 80\n");
-    crate::disk::remove_tree(&*disk, &path("t-3")).unwrap();
-
-    let manifest = open(&disk).manifest();
-
-    assert_eq!(manifest.row(&name(), TOPIC).map(|row| row.log_start), Some(Some(Offset(12))));
-}
-
-#[test]
-fn every_crash_image_of_an_export_and_an_import_keeps_all_facts() {
-    let disk = SimDisk::new(SimOptions::default());
-    let expected = facts(&filled(&disk));
-    let there_and_back = |disk: &Arc<SimDisk>, _: &Promises<()>| {
-        open(disk).admit_older_releases().unwrap();
-        run_older_release(disk);
-        drop(open(disk));
-    };
-    let check = |disk: Arc<SimDisk>, (): &()| {
-        let admits_older = text(&disk, FENCE_FILE).is_some_and(|text| text.trim().parse::<u64>().is_ok());
-        if admits_older && text(&disk, ".old_copy_count").is_none() {
-            return Err("an older release would start without its files".to_owned());
-        }
-        let found = facts(&try_open(&disk).map_err(|error| error.to_string())?);
-        let has_all = found == expected && text(&disk, "cluster_position").is_some();
-        if has_all { Ok(()) } else { Err(format!("{found:?}")) }
-    };
-
-    Judge { seed: 5, tries_per_point: 16 }.run(&disk.crash(0), (), there_and_back, check).assert_kept(100);
 }

@@ -134,7 +134,7 @@ pub fn has_foreign_segment(disk: &dyn Disk, survey: &Survey, was_clean: bool) ->
             return false;
         }
 
-        // A truncation by an older version may have given the offset to another epoch, which the file lacks after a crash.
+        // A truncation that has left the fingerprint may have given the offset to another epoch, which the file lacks after a crash.
         let is_still_in_epoch = stored_epoch_at(disk, directory, known.base_offset) == Some(known_epoch);
         epoch == known_epoch || (is_still_in_epoch && (was_clean || fingerprints.are_current))
     })

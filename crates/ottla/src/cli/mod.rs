@@ -15,7 +15,6 @@ mod connect;
 mod consume;
 #[cfg(test)]
 mod docs;
-mod downgrade;
 mod explain;
 mod group;
 mod health;

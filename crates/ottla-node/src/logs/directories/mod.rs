@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use ottla_base::{BrokerId, DirectoryId, Entropy};
-use ottla_metadata::{Image, STORAGE_FEATURE};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
 use ottla_storage::{
@@ -141,12 +140,6 @@ impl LogDirectories {
     /// See [`LogDirectory::leave_as_found`].
     pub(crate) fn leave_as_found(&self) -> Result<(), ReplaceError> {
         self.all().try_for_each(|directory| directory.leave_as_found())
-    }
-
-    /// True while the node may be rolled back to a release without manifests.
-    pub(crate) fn may_roll_back(&self, image: &Image) -> bool {
-        let has_known_older = image.metadata_level() > 1 || self.all().any(|it| it.manifest().header.is_imported);
-        has_known_older && !image.features.contains_key(STORAGE_FEATURE)
     }
 
     /// Makes the directories part of cluster `cluster_id`. Errors: one belongs to another cluster.

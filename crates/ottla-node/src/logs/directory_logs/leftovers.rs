@@ -61,7 +61,7 @@ impl DirectoryLogs {
         let manifest = self.directory.manifest();
         match manifest.rows.get(name).map(|row| row.deleted_end.and(row.topic_id)) {
             Some(Some(held)) => held == *topic_id,
-            // An older release has noted only the name, which may be a namesake's.
+            // The row has only the name, which may be a namesake's.
             Some(None) => image.topics.by_name(name.topic.as_str()).is_none_or(|topic| topic.topic_id == *topic_id),
             None => !self.may_have_records(name),
         }

@@ -158,7 +158,7 @@ fn a_segment_has_its_fingerprint_with_its_first_records() {
 }
 
 #[test]
-fn a_compaction_is_no_loss_even_if_an_older_version_has_made_it() {
+fn a_compaction_is_no_loss_even_if_it_has_left_the_old_fingerprint() {
     let (table, twin) = (table_of(&["a=1 a=2"]), table_of(&["a=1 a=2"]));
     restart(&twin, Redundancy::None, |_| ());
     assert_eq!(twin.compacted(0), "a=2");
@@ -211,14 +211,14 @@ fn a_segment_that_is_added_after_a_crash_or_to_a_running_log_is_saved_and_not_se
 
 #[test]
 fn a_power_cut_takes_no_flushed_segment_for_an_added_one() {
-    for (seed, is_from_older_version) in (0..40).map(|seed| (seed, seed % 2 == 0)) {
+    for (seed, lacks_fingerprints) in (0..40).map(|seed| (seed, seed % 2 == 0)) {
         let crashed = History { was_clean: false, ..history(Redundancy::Replicas) };
         let table = table_of(&["a=1"]);
         table.append(0, "b=1");
         table.fixture.flush(&mut table.log.lock());
         // Only sole replicas have this second witness.
         table.fixture.disk.remove_file(&table.fixture.path("flushed-2.tmp")).unwrap();
-        if is_from_older_version {
+        if lacks_fingerprints {
             table.fixture.disk.remove_file(&table.fixture.path("fingerprints-current.tmp")).unwrap();
             Fingerprints::void(&*table.fixture.disk, &table.fixture.path(""), |it| it.base_offset.0 == 1).unwrap();
             open(&table.fixture, 1, crashed);

@@ -1,7 +1,7 @@
 //! [`Inventory`]: the batches that a replica has just found intact on its disk.
 //!
 //! **Between nodes** it is the word `intact` followed by batch headers, `deleted` followed by an offset, or
-//! `unreadable`. An older node sends batches instead. They prove nothing, since their file may have been removed.
+//! `unreadable`.
 
 use bytes::Bytes;
 use ottla_base::Offset;
@@ -40,7 +40,7 @@ impl Inventory {
         }
     }
 
-    /// Reads the response of another node; `None` if that is an older one.
+    /// Reads the response of another node; `None` if it is malformed.
     pub fn decode(bytes: Bytes) -> Option<Inventory> {
         if bytes == UNREADABLE {
             return Some(Inventory::Unreadable);

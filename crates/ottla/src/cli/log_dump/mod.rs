@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use ottla_storage::inspect::SegmentFile;
 
 use super::terminal::output::{Output, Stdout};
-use super::{downgrade, salvage, stray};
+use super::{salvage, stray};
 
 /// Largest size of a decompressed batch, in bytes.
 pub(super) const DECODED_BYTES_MAX: usize = 1 << 30;
@@ -28,8 +28,6 @@ enum Action {
     Dump(Dump),
     /// Remove the corrupt batches of a partition on a stopped node, and keep all others
     Salvage(salvage::Salvage),
-    /// Let the previous release start on the log directories of a stopped node
-    Downgrade(downgrade::Downgrade),
     /// List, adopt, export and delete the data that a node has set aside
     Stray(stray::Stray),
 }
@@ -60,7 +58,6 @@ struct Dump {
 pub(super) fn run(log: &Log) -> anyhow::Result<()> {
     match &log.action {
         Action::Salvage(salvage) => salvage::run(salvage),
-        Action::Downgrade(downgrade) => downgrade::run(downgrade),
         Action::Stray(stray) => stray::run(stray),
         Action::Dump(dump) => {
             let identified = SegmentFile::identify(&dump.file);

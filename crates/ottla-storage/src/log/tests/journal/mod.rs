@@ -69,11 +69,9 @@ fn len_of(disk: &SimDisk, path: &str) -> Option<usize> {
     read_file(disk, Path::new(path), u64::MAX).unwrap().map(|bytes| bytes.len())
 }
 
-/// The start counter that `ottla log downgrade` would write for an older release.
-fn start_counter(disk: &SimDisk) -> String {
-    let disk = after_total_loss(disk);
-    Node::open_directory(disk.clone()).unwrap().admit_older_releases().unwrap();
-    String::from_utf8(read_file(&*disk, Path::new("/data/.start_counter"), 100).unwrap().unwrap()).unwrap()
+/// True if the manifest names a journal after a power cut.
+fn has_journal(disk: &SimDisk) -> bool {
+    Node::open_directory(after_total_loss(disk)).unwrap().journal_id().is_some()
 }
 
 #[test]
@@ -136,18 +134,17 @@ fn bulk_data_is_written_once() {
 }
 
 #[test]
-fn only_a_journal_that_counts_keeps_older_versions_from_starting() {
+fn a_journal_counts_from_its_first_write_until_it_is_closed() {
     let disk = new_disk();
     let node = start(&disk, 2);
-    assert_eq!(start_counter(&disk), "+2\n");
+    assert!(!has_journal(&disk));
     write(&node, 1);
     node.directory.raise_start_counter(7).unwrap();
-    let text = start_counter(&after_total_loss(&disk));
-    assert!(text.starts_with("+8 journal=") && text.trim().parse::<u64>().is_err(), "{text}");
+    assert!(has_journal(&disk));
 
     node.close();
     let disk = after_total_loss(&disk);
-    assert_eq!(start_counter(&disk), "+8\n");
+    assert!(!has_journal(&disk));
     assert_eq!(read_all(&start(&disk, 2).log(1).reader()), numbers(0..1));
 }
 
@@ -163,7 +160,7 @@ fn the_files_make_way_for_a_topic_of_their_name() {
 
     let disk = after_total_loss(&disk);
     assert_eq!(len_of(&disk, SEGMENT_0), Some(0), "the journal has stayed in use");
-    assert!(start_counter(&disk).starts_with("+2 v2 journal="));
+    assert!(has_journal(&disk));
     let node = start(&disk, 2);
     assert!(!node.replayed.is_damaged);
     assert_eq!(read_all(&node.log(0).reader()), numbers(0..3));

@@ -1,10 +1,8 @@
-//! The files that older releases have in place of a manifest: Kafka's checkpoints, and hidden files. **This shapes bytes on disk.**
+//! [`HiddenFiles`]: the files that releases before 0.6 have in place of a manifest.
 //!
-//! A start imports them, and a shutdown exports them for as long as the node may go back. Most have the
-//! [format of the checkpoints](checkpoint_file), with an id in place of the topic. The others have a line of fields for each entry.
+//! Most have the format of Kafka's checkpoints, with an id in place of the topic. The others have a line of fields for each entry.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::path::Path;
 use std::str::FromStr;
 
@@ -13,17 +11,18 @@ use ottla_base::{
     Uuid,
 };
 
-use super::content::{Checkpoint, Departure, EpochJump, Header, Manifest, Revision, Row};
-use super::runs::Runs;
-use crate::disk::{self, Disk, atomic_write_all, read_file, remove_if_there};
-use crate::formats::checkpoint_file::{self, CHECKPOINT_LEN_MAX};
+use crate::disk::{self, Disk, TEMPORARY_SUFFIX, atomic_write_all, read_file, remove_if_there};
+use crate::formats::checkpoint_file::CHECKPOINT_LEN_MAX;
+use crate::formats::own_files::{SMALL_FILES, SPARE_POSITION, is_small_file};
 use crate::formats::partition_folder::PartitionFolder;
 use crate::formats::partition_metadata::read_topic_id;
+use crate::manifest::checkpoints::{CheckpointFiles, Offsets};
+use crate::manifest::{Departure, EpochJump, Header, Manifest, Revision, Row, Runs};
 
 /// The log start offsets above zero.
 const LOG_STARTS: &str = ".log_start_limits";
 const RECOVERY_POINTS: &str = ".recovery_points";
-/// The two files above, under names that make releases before 0.5 remove them. Those would not keep them current.
+/// The two files above, as 0.6 has exported them. Releases before 0.5 remove these names, as they would not keep them current.
 const LOG_STARTS_TMP: &str = ".log_start_limits.tmp";
 const RECOVERY_POINTS_TMP: &str = ".recovery_points.tmp";
 const DELETED_ENDS: &str = ".held_partitions";
@@ -58,51 +57,35 @@ const MERGED: [&str; 14] = [
     HAS_HAD_LOGS,
 ];
 
-/// The files that have only lost the dot before their names.
-const UNHIDDEN: [&str; 5] = ["clock_jumps", "cluster_position", "directory_inode", "restored", "retention_defaults"];
+/// The beginning of the name of the position's spare.
+const HIDDEN_SPARE_POSITION: &str = ".cluster_position-";
 
-/// The beginning of the name of the position's spare, now and in older releases.
-const SPARE_POSITION: [&str; 2] = ["cluster_position.", ".cluster_position-"];
+/// The check for hard links comes before the migration.
+pub(crate) const HIDDEN_INODE_FILE: &str = ".directory_inode";
 
-type Offsets = BTreeMap<TopicPartition, Offset>;
+/// Hidden in 0.5, and visible in 0.6. The metadata has its content, or has paused deletion.
+const RETENTION_DEFAULTS: &str = "retention_defaults";
 
 /// Offsets by the id of a topic, a run or a directory, and a number.
 type ById = BTreeMap<(Uuid, PartitionIndex), Offset>;
 
 /// The old files in one log directory. A failed read is an error, and a corrupt file counts as missing.
 #[derive(Clone, Copy)]
-pub(super) struct LegacyFiles<'a> {
+pub(super) struct HiddenFiles<'a> {
     pub(super) disk: &'a dyn Disk,
     pub(super) directory: &'a Path,
 }
 
-/// True if `name` is one of the small files beside the manifest.
-pub(crate) fn is_unhidden(name: &str) -> bool {
-    UNHIDDEN.contains(&name) || name.starts_with(SPARE_POSITION[0])
+/// True if the file `name` of a log directory means nothing behind the closed fence.
+pub(crate) fn is_obsolete(name: &str) -> bool {
+    MERGED.contains(&name)
+        || visible_name(name).is_some()
+        || name.trim_start_matches('.').trim_end_matches(TEMPORARY_SUFFIX) == RETENTION_DEFAULTS
 }
 
-impl LegacyFiles<'_> {
-    /// Takes the recovery points and high watermarks from Kafka's checkpoints.
-    pub(super) fn import_ends(self, manifest: &mut Manifest) -> disk::Result<()> {
-        let recovery_points = self.read_offsets(Checkpoint::RecoveryPoint.file_name())?;
-        manifest.header.has_lost_recovery_points = recovery_points.is_none();
-        for (name, offset) in recovery_points.unwrap_or_default() {
-            manifest.rows.entry(name).or_default().recovery_point = Some(offset);
-        }
-
-        for (name, offset) in self.read_offsets(Checkpoint::HighWatermark.file_name())?.unwrap_or_default() {
-            manifest.rows.entry(name).or_default().high_watermark = Some(offset);
-        }
-        Ok(())
-    }
-
-    /// The log start offsets in Kafka's checkpoint; `None` if that is missing or corrupt.
-    pub(super) fn read_log_starts(self) -> disk::Result<Option<Offsets>> {
-        self.read_offsets(Checkpoint::LogStartOffset.file_name())
-    }
-
+impl HiddenFiles<'_> {
     /// Adds the hidden files to a `manifest` that has the content of Kafka's checkpoints.
-    pub(super) fn import_hidden(self, manifest: &mut Manifest) -> disk::Result<()> {
+    pub(super) fn import(self, manifest: &mut Manifest) -> disk::Result<()> {
         for (name, spare) in self.read_either(RECOVERY_POINTS, RECOVERY_POINTS_TMP)?.unwrap_or_default() {
             let point = &mut manifest.rows.entry(name).or_default().recovery_point;
             manifest.header.has_lost_recovery_points |= *point < Some(spare);
@@ -181,39 +164,14 @@ impl LegacyFiles<'_> {
     /// Replaces the small files beside the manifest by copies of their hidden namesakes, durably.
     pub(super) fn unhide(self) -> disk::Result<()> {
         let mut files = Vec::new();
-        for entry in self.disk.list(self.directory)? {
-            let Some(visible) = visible_name(&entry.name) else { continue };
-            files.extend(self.read(&entry.name)?.map(|bytes| (visible, bytes)));
-        }
-
-        self.remove(is_unhidden)?;
-        atomic_write_all(self.disk, self.directory, &files)
-    }
-
-    /// Removes the hidden files, which the fence has outdated.
-    pub(super) fn remove_hidden(self) -> disk::Result<()> {
-        self.remove(|name| MERGED.contains(&name) || visible_name(name).is_some())
-    }
-
-    /// Writes the hidden files, durably. None may exist.
-    pub(super) fn export_hidden(self, manifest: &Manifest) -> disk::Result<()> {
-        let mut files = [encode_rows(manifest), encode_header(&manifest.header)].concat();
-        for name in UNHIDDEN {
-            files.extend(self.read(name)?.map(|bytes| (format!(".{name}"), bytes)));
+        for entry in self.disk.list(self.directory)?.iter().filter(|entry| !entry.is_dir) {
+            if let Some(visible) = visible_name(&entry.name) {
+                files.extend(self.read(&entry.name)?.map(|bytes| (visible, bytes)));
+            } else if is_small_file(&entry.name) {
+                remove_if_there(self.disk, &self.directory.join(&entry.name))?;
+            }
         }
         atomic_write_all(self.disk, self.directory, &files)
-    }
-
-    /// Writes Kafka's `checkpoints`, durably.
-    pub(super) fn export_checkpoints(self, manifest: &Manifest, checkpoints: &[Checkpoint]) -> disk::Result<()> {
-        let file = |it: &Checkpoint| (it.file_name().to_owned(), encode_checkpoint(manifest, *it));
-        atomic_write_all(self.disk, self.directory, &Vec::from_iter(checkpoints.iter().map(file)))
-    }
-
-    fn remove(self, is_meant: impl Fn(&str) -> bool) -> disk::Result<()> {
-        let entries = self.disk.list(self.directory)?;
-        let mut meant = entries.iter().filter(|entry| !entry.is_dir && is_meant(&entry.name));
-        meant.try_for_each(|entry| remove_if_there(self.disk, &self.directory.join(&entry.name)))
     }
 
     fn read(self, name: &str) -> disk::Result<Option<Vec<u8>>> {
@@ -225,12 +183,7 @@ impl LegacyFiles<'_> {
     }
 
     fn read_offsets(self, name: &str) -> disk::Result<Option<Offsets>> {
-        let Some(bytes) = self.read(name)? else { return Ok(None) };
-        let decoded = checkpoint_file::decode_offsets(&bytes).inspect_err(|problem| {
-            let path = self.directory.join(name);
-            tracing::warn!(code = "checkpoint-invalid", file = %path.display(), %problem, "ignored invalid checkpoint");
-        });
-        Ok(decoded.ok())
+        CheckpointFiles { disk: self.disk, directory: self.directory }.read(name)
     }
 
     /// Beside the file `name`, the `temporary` one is from an interrupted write.
@@ -278,82 +231,8 @@ fn confirm_log_start(row: &mut Row, name: &TopicPartition, given: &Offsets) {
     row.notes.is_start_unconfirmed = false;
 }
 
-fn encode_rows(manifest: &Manifest) -> Vec<(String, Vec<u8>)> {
-    let mut log_starts = Offsets::new();
-    let mut deleted_ends = Offsets::new();
-    let mut losses = String::new();
-    let mut jumps = String::new();
-    for (name, row) in &manifest.rows {
-        let key = row.topic_id.and_then(|id| key_of(id.0, name.partition)).unwrap_or_else(|| name.clone());
-        log_starts.extend(row.log_start.filter(|start| *start > Offset::ZERO).map(|start| (key.clone(), start)));
-        deleted_ends.extend(row.deleted_end.map(|end| (key.clone(), end)));
-
-        let placeholder = row.notes.is_placeholder.then_some(Offset::ZERO..Offset::ZERO);
-        losses.extend(row.notes.losses.iter().chain(&placeholder).map(|loss| line(&key, loss.start, loss.end)));
-        jumps.extend(row.notes.epoch_jump.map(|jump| line(&key, jump.offset, jump.leader_epoch.0)));
-    }
-
-    let mut files = vec![
-        (RECOVERY_POINTS_TMP, encode_checkpoint(manifest, Checkpoint::RecoveryPoint)),
-        (DELETED_ENDS, checkpoint_file::encode_offsets(&deleted_ends)),
-        (LOSSES, losses.into_bytes()),
-        (EPOCH_JUMPS, jumps.into_bytes()),
-    ];
-    // Without this file, all log starts are unconfirmed.
-    if !manifest.rows.values().any(|row| row.notes.is_start_unconfirmed) {
-        files.push((LOG_STARTS_TMP, checkpoint_file::encode_offsets(&log_starts)));
-    }
-    if !manifest.rows.is_empty() {
-        files.push((HAS_HAD_LOGS, b"\n".to_vec()));
-    }
-    without_empty(files)
-}
-
-fn encode_header(header: &Header) -> Vec<(String, Vec<u8>)> {
-    let runs = header.runs.iter().map(|(counter, run)| (run.0, 0, counter.cast_signed()));
-    let counters = header.siblings.iter().map(|(id, sibling)| (id.0, 0, sibling.start_counter.cast_signed()));
-
-    let siblings = header.siblings.iter().map(|(id, sibling)| (*id, sibling.revision));
-    let revisions = siblings.chain([(header.directory_id, header.revision)]).filter_map(|(id, revision)| {
-        let Revision { run, started_at, count } = revision?;
-        Some([(id.0, 0, run.cast_signed()), (id.0, 1, count.cast_signed()), (id.0, 2, started_at)])
-    });
-
-    let departures = header.departures.iter().map(|it| format!("{} {} {}\n", it.topic_id.0, it.partition.0, it.to.0));
-    let old_copy = if header.is_old_copy { "the logs may lack their newest records\n" } else { "" };
-    let old_copy_count = if header.old_copy_count > 0 { format!("{}\n", header.old_copy_count) } else { String::new() };
-    without_empty(vec![
-        (RUNS, encode_by_id(runs)),
-        (SIBLINGS, encode_by_id(counters)),
-        (REVISIONS, encode_by_id(revisions.flatten())),
-        (DEPARTURES, String::from_iter(departures).into_bytes()),
-        (OLD_COPY, old_copy.into()),
-        (OLD_COPY_COUNT, old_copy_count.into_bytes()),
-    ])
-}
-
-fn encode_checkpoint(manifest: &Manifest, checkpoint: Checkpoint) -> Vec<u8> {
-    let offsets = manifest.offsets(checkpoint).map(|(name, offset)| (name.clone(), offset));
-    checkpoint_file::encode_offsets(&offsets.collect_map())
-}
-
-/// Empty without entries.
-fn encode_by_id(entries: impl Iterator<Item = (Uuid, i32, i64)>) -> Vec<u8> {
-    let entry = |(id, number, value)| Some((key_of(id, PartitionIndex(number))?, Offset(value)));
-    let offsets: Offsets = entries.filter_map(entry).collect_map();
-    if offsets.is_empty() { Vec::new() } else { checkpoint_file::encode_offsets(&offsets) }
-}
-
-fn without_empty(files: Vec<(&str, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
-    files.into_iter().filter(|(_, bytes)| !bytes.is_empty()).map(|(name, bytes)| (name.to_owned(), bytes)).collect()
-}
-
 fn key_of(id: Uuid, number: PartitionIndex) -> Option<TopicPartition> {
     Some(TopicPartition::new(TopicName::new(id.to_string().as_str()).ok()?, number))
-}
-
-fn line(key: &TopicPartition, first: impl Display, second: impl Display) -> String {
-    format!("{} {} {first} {second}\n", key.topic, key.partition.0)
 }
 
 fn parse_pair<Second: FromStr>(fields: &str) -> Option<(i64, Second)> {
@@ -363,9 +242,8 @@ fn parse_pair<Second: FromStr>(fields: &str) -> Option<(i64, Second)> {
 
 /// The name that the file `hidden` has now.
 fn visible_name(hidden: &str) -> Option<String> {
-    let [spare, hidden_spare] = SPARE_POSITION;
-    match hidden.strip_prefix(hidden_spare) {
-        Some(offset) => Some(format!("{spare}{offset}")),
-        None => hidden.strip_prefix('.').filter(|name| UNHIDDEN.contains(name)).map(str::to_owned),
+    match hidden.strip_prefix(HIDDEN_SPARE_POSITION) {
+        Some(offset) => Some(format!("{SPARE_POSITION}{offset}")),
+        None => hidden.strip_prefix('.').filter(|name| SMALL_FILES.contains(name)).map(str::to_owned),
     }
 }

@@ -46,8 +46,7 @@ pub(crate) fn not_understood() -> Error {
 }
 
 async fn forward(context: Arc<Context>, actor: Actor, call: Call) -> Result<Bytes> {
-    // Before the upgrade, the coordinator may not know such calls.
-    let coordinator = context.coordinator().filter(|_| context.image().check_backup_level().is_ok());
+    let coordinator = context.coordinator();
     let audit = context.parts.authorization.audit();
     let attempt = change_of(&call).map(|change| audit.attempt(&actor, change));
     let reply = steps::last_reply(&context, coordinator.unwrap_or(context.broker_id()), Step::Operator(call)).await?;

@@ -165,8 +165,6 @@ impl Context {
 
     /// Has the controller decide `change`. Returns metadata that is at least as new as the quorum's was then.
     pub(crate) async fn alter(&self, change: AlterBackup) -> Result<Arc<Image>> {
-        // The active controller may run a version that cannot decode the request.
-        self.image().check_backup_level().map_err(Error::Rejected)?;
         // Each part of a large request has a deadline of its own.
         let timeout = if ottla_metadata::Decide::is_slow(&change) { Duration::ZERO } else { DECISION_MAX };
         let decided = self.parts.controller.decide(change, timeout).await.map_err(|failure| {

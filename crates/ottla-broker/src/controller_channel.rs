@@ -87,13 +87,9 @@ impl ControllerChannel {
         let _ = self.decide(DeleteTopics { topics: Vec::new() }, timeout).await;
     }
 
-    /// [`ControllerChannel::decide`] for a request that came with metadata level 3 and names no timeout. Below that
-    /// level it is rejected here, because the active controller may run a version that cannot decode it.
-    pub async fn decide_at_level_3<R: RequestType>(&self, request: R) -> Result<R::Response, Failure> {
-        match self.published.get().record_level() {
-            level @ ..3 => Err(Error::UpgradeRequired { level, required: 3 }.into()),
-            _ => self.decide(request, TIMEOUT).await,
-        }
+    /// [`ControllerChannel::decide`] for a request that names no timeout.
+    pub async fn decide_with_default_timeout<R: RequestType>(&self, request: R) -> Result<R::Response, Failure> {
+        self.decide(request, TIMEOUT).await
     }
 
     /// Submits a request about the quorum itself, which changes nothing that a broker applies. Errors:

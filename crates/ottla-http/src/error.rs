@@ -96,9 +96,6 @@ impl From<ottla_admin::Error> for Error {
             Cause::Queue(queues::Error::UnknownQueue(_)) => {
                 return Error::new(StatusCode::NOT_FOUND, format_args!("{error}: `ottla queue create` makes it one"));
             }
-            Cause::Queue(queues::Error::NeedsUpgrade) => {
-                return Error::new(StatusCode::CONFLICT, format_args!("{error}: run `ottla cluster upgrade`"));
-            }
             Cause::Queue(
                 queues::Error::UnknownDeadJob { .. }
                 | queues::Error::UnknownJob(_)

@@ -10,7 +10,7 @@ use ottla_admin::{Admin, Options};
 use ottla_base::{Clock, Entropy, Principal, Workers};
 use ottla_broker::state_copy::StateCopy;
 use ottla_broker::{BackupService, BrokerConfig, ClusterView, ControllerChannel, Forwarder, Hook, Partitions};
-use ottla_metadata::{Image, MIRROR_FEATURE, Mirror, MirrorError, RequestType, Topic};
+use ottla_metadata::{Image, Mirror, MirrorError, RequestType, Topic};
 use ottla_net::{Forwarded, TaskScope};
 use ottla_settings::TopicSettings;
 use parking_lot::Mutex;
@@ -82,10 +82,6 @@ impl Context {
     where
         R: RequestType<Response = Result<T, MirrorError>>,
     {
-        // The active controller may run a version that cannot decode the request.
-        if self.cluster.image().feature_level(MIRROR_FEATURE) < 1 {
-            return Err(MirrorError::UpgradeRequired.into());
-        }
         match self.controller.decide(request, TIMEOUT).await {
             Ok(response) => Ok(response?),
             Err(failure) => {

@@ -35,24 +35,22 @@ pub struct Policy {
     pub is_read_committed: bool,
     /// True if records that are rejected or out of attempts wait for a dead letter.
     pub has_dead_letters: bool,
-    /// The dead-letter topic, if it exists and no node is too old to track dead jobs.
+    /// The dead-letter topic, if it exists.
     pub letter_topic: Option<TopicId>,
     /// The topic's `queue.headers`.
     pub obeys_headers: bool,
-    /// True if no node is too old for priorities.
-    pub obeys_priorities: bool,
     /// True if the topic is among `share.paused.topics`.
     pub is_paused: bool,
     /// `share.key.order.enable`.
     pub orders_by_key: bool,
-    /// The memory for the reasons and outcomes of jobs; 0 while older nodes could not load them.
+    /// The memory for the reasons and outcomes of jobs.
     pub history_bytes_max: usize,
 }
 
 impl Policy {
     /// Returns true if the queue remembers how its jobs have ended. A plain share group pays nothing for that.
     pub(crate) fn keeps_history(&self) -> bool {
-        self.is_strict && self.history_bytes_max > 0
+        self.is_strict
     }
 
     /// The most deliveries of a record with `retry`.

@@ -56,20 +56,6 @@ pub enum BackoffType {
     Fixed,
 }
 
-/// The support that the options of a job need, lest they be ignored. Each includes those before it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum JobNeeds {
-    /// The job is a plain record.
-    #[default]
-    Nothing,
-    /// A delay or a unique id needs a topic with `queue.headers=true`.
-    Headers,
-    /// Retry settings also need a cluster with `ottla.queue.version`.
-    Retries,
-    /// A priority or an id needs level 2 of that.
-    Priorities,
-}
-
 /// The place of a job that was added.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct AddedJob {
@@ -85,8 +71,8 @@ pub struct JobProducer<'a> {
     admin: &'a Admin,
     topic: &'a str,
     producer: Producer<'a>,
-    /// The needs that the topic is known to meet.
-    checked: JobNeeds,
+    /// True once the topic is known to obey the headers of jobs.
+    obeys_headers: bool,
     /// The number of jobs without a key that were added.
     unkeyed: usize,
 }
@@ -96,30 +82,24 @@ impl Admin {
     pub async fn job_producer<'a>(&'a self, topic: &'a str) -> Result<JobProducer<'a>> {
         self.topic(topic).await?;
         let producer = Producer::new(&self.cluster, topic, ProducerOptions::default()).await?;
-        Ok(JobProducer { admin: self, topic, producer, checked: JobNeeds::Nothing, unkeyed: 0 })
+        Ok(JobProducer { admin: self, topic, producer, obeys_headers: false, unkeyed: 0 })
     }
 
-    /// Checks that `topic` obeys the options of jobs with these `needs`. It would deliver a delayed job at once, for
-    /// example. A user who may not read the topic's configs has to know that.
+    /// Checks that `topic` obeys the options of jobs. It would deliver a delayed job at once, for example. A user who may not read
+    /// the topic's configs has to know that.
     ///
-    /// Errors: [`queues::Error::HeadersIgnored`], [`queues::Error::NeedsUpgrade`].
-    pub async fn check_job_needs(&self, topic: &str, needs: JobNeeds) -> Result<()> {
-        if needs >= JobNeeds::Headers {
-            match self.describe_configs(&Resource::Topic(topic.to_owned())).await {
-                Ok(configs) if settings::value(&configs, "queue.headers") == Some(true) => {}
-                Ok(_) => return Err(queues::Error::HeadersIgnored(topic.to_owned()).into()),
-                Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {}
-                Err(error) => return Err(error),
-            }
+    /// Errors: [`queues::Error::HeadersIgnored`].
+    pub async fn check_job_headers(&self, topic: &str) -> Result<()> {
+        match self.describe_configs(&Resource::Topic(topic.to_owned())).await {
+            Ok(configs) if settings::value(&configs, "queue.headers") == Some(true) => Ok(()),
+            Ok(_) => Err(queues::Error::HeadersIgnored(topic.to_owned()).into()),
+            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => Ok(()),
+            Err(error) => Err(error),
         }
-        if needs >= JobNeeds::Retries {
-            self.require_queue_level(if needs == JobNeeds::Retries { 1 } else { 2 }).await?;
-        }
-        Ok(())
     }
 
     /// Returns for each of `jobs` if queues skip it, because it repeats a unique id; `None` if its leader is
-    /// unavailable, or too old to tell. That is no error, because the jobs are added.
+    /// unavailable. That is no error, because the jobs are added.
     pub async fn find_duplicates(&self, topic: &str, jobs: &[AddedJob]) -> Vec<Option<bool>> {
         let action = |job: &AddedJob| Some((job.partition, QueueAction::CheckDuplicate(Offset(job.offset?))));
         let actions = Vec::from_iter(jobs.iter().filter_map(action));
@@ -142,13 +122,12 @@ impl JobProducer<'_> {
     /// Adds `jobs` with the timestamp `now`, and returns their places once all are durable. Jobs without a key are spread evenly over the
     /// partitions, because each worker may read only some.
     ///
-    /// Errors: those of [`Admin::check_job_needs`], before anything is added; [`queues::Error::PartlyAdded`]; or the
+    /// Errors: those of [`Admin::check_job_headers`], before anything is added; [`queues::Error::PartlyAdded`]; or the
     /// failure of all jobs.
     pub async fn add(&mut self, jobs: Vec<NewJob>, now: Timestamp) -> Result<Vec<AddedJob>> {
-        let needs = jobs.iter().map(NewJob::needs).max().unwrap_or_default();
-        if needs > self.checked {
-            self.admin.check_job_needs(self.topic, needs).await?;
-            self.checked = needs;
+        if !self.obeys_headers && jobs.iter().any(NewJob::has_options) {
+            self.admin.check_job_headers(self.topic).await?;
+            self.obeys_headers = true;
         }
         let mut added = vec![AddedJob::default(); jobs.len()];
         let records: Vec<ProducerRecord> = (0..).zip(jobs).map(|(id, job)| job.into_record(id, now)).collect();
@@ -174,17 +153,12 @@ impl JobProducer<'_> {
 }
 
 impl NewJob {
-    /// The support that the job's options need.
-    pub fn needs(&self) -> JobNeeds {
-        if self.id.is_some() || self.priority > Some(0) {
-            JobNeeds::Priorities
-        } else if self.attempts.is_some() || self.backoff.is_some() || self.backoff_type.is_some() {
-            JobNeeds::Retries
-        } else if self.delay.is_some() || self.due.is_some() || self.unique_id.is_some() {
-            JobNeeds::Headers
-        } else {
-            JobNeeds::Nothing
-        }
+    /// Returns true if the job has an option that only a topic with `queue.headers=true` obeys.
+    pub fn has_options(&self) -> bool {
+        let has_id = self.id.is_some() || self.unique_id.is_some();
+        let has_turn = self.delay.is_some() || self.due.is_some() || self.priority > Some(0);
+        let has_retries = self.attempts.is_some() || self.backoff.is_some() || self.backoff_type.is_some();
+        has_id || has_turn || has_retries
     }
 
     /// The job as a record, which its producer reports by `id`. The broker checks the values of the options.
@@ -276,7 +250,7 @@ mod tests {
             backoff_type: "fixed".parse().ok(),
             ..NewJob::default()
         };
-        assert_eq!((job.needs(), NewJob::default().needs()), (JobNeeds::Retries, JobNeeds::Nothing));
+        assert!(job.has_options() && !NewJob::default().has_options());
         let expected = [("ottla-attempts", "3"), ("ottla-backoff-ms", "2000"), ("ottla-backoff-type", "fixed")];
         let expected = expected.map(|(name, value)| (name.to_owned(), Some(Bytes::from(value))));
         assert_eq!(*job.into_record(0, Timestamp(5)).headers, expected);

@@ -79,7 +79,7 @@ struct Merge {
 impl Admin {
     /// Reads one page of a list. It may be short or empty although more jobs are left.
     ///
-    /// Errors: [`queues::Error::UnknownQueue`], [`queues::Error::NeedsUpgrade`].
+    /// Errors: [`queues::Error::UnknownQueue`].
     pub async fn list_jobs(&self, name: &QueueName, query: JobQuery, limits: &ReadLimits) -> Result<JobPage> {
         let limit = query.limit.clamp(1, PAGE_JOBS_MAX);
         let page = self.list_places(name, JobQuery { limit, ..query }).await?;
@@ -92,10 +92,7 @@ impl Admin {
     async fn list_places(&self, name: &QueueName, query: JobQuery) -> Result<JobPage> {
         let topic = self.topic(&name.topic).await?;
         let actions = topic.partition_numbers().into_iter().map(|partition| (partition, query.action(partition)));
-        let replies = match self.try_commands(&name.group, &topic, actions.collect_map()).await {
-            Ok(replies) => replies,
-            Err(error) => return Err(self.explain_unsupported(error).await),
-        };
+        let replies = self.try_commands(&name.group, &topic, actions.collect_map()).await?;
         if replies.values().all(|reply| *reply == Some(QueueReply::NoQueue)) {
             return Err(queues::Error::UnknownQueue(name.clone()).into());
         }

@@ -25,7 +25,7 @@ pub struct Changes {
 
 impl Admin {
     /// Up to `count` jobs of each partition that have changed after `cursor`; without one, only the cursor of this moment. Errors:
-    /// [`queues::Error::UnknownQueue`], [`queues::Error::NeedsUpgrade`].
+    /// [`queues::Error::UnknownQueue`].
     pub async fn list_changes(
         &self,
         queue: &QueueName,
@@ -38,10 +38,7 @@ impl Admin {
             (partition, QueueAction::ListChanges { after, count })
         };
         let actions = topic.partition_numbers().into_iter().map(action).collect_map();
-        let replies = match self.run_commands(&queue.group, &topic, actions).await {
-            Ok(replies) => replies,
-            Err(error) => return Err(self.explain_unsupported(error).await),
-        };
+        let replies = self.run_commands(&queue.group, &topic, actions).await?;
 
         let mut changes = Changes { jobs: Vec::new(), cursor: ChangeCursor::default() };
         for (partition, reply) in replies {

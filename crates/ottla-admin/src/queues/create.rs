@@ -132,13 +132,17 @@ impl NewQueue {
             (DEAD_LETTER_TOPIC, Some(dead_letter_topic.to_owned())),
         ];
         let values = values.into_iter().filter_map(|(name, value)| Some((name, Operation::Set(value?))));
-        let featured = self.featured_configs().filter(|(name, it)| matches!(it, Operation::Set(_)) || !is_unset(*name));
-        values.chain(featured).map(|(name, operation)| (name.to_owned(), operation)).collect()
+        let safeguards = SAFEGUARDS.into_iter().filter(|name| is_unset(*name));
+        let safeguards = safeguards.map(|name| (name, Operation::Set("true".to_owned())));
+        values
+            .chain(safeguards)
+            .chain(self.resettable_configs())
+            .map(|(name, operation)| (name.to_owned(), operation))
+            .collect()
     }
 
-    /// The changes to the configs that need `ottla.queue.version`. A default is not set but restored by a deletion,
-    /// which a group without a value does not need. So a cluster without the feature never sees their names.
-    fn featured_configs(&self) -> impl Iterator<Item = (&'static str, Operation)> {
+    /// The changes to the configs whose defaults are not set, but restored by a deletion.
+    fn resettable_configs(&self) -> impl Iterator<Item = (&'static str, Operation)> {
         let values = [
             (RETRY, self.attempts.map(|attempts| (attempts == 1).then(|| "false".to_owned()))),
             (RATE_WINDOW, self.rate.map(|rate| rate.own_window_ms().map(|millis| millis.to_string()))),
@@ -146,10 +150,6 @@ impl NewQueue {
             (KEY_ORDER, self.order_by_key.map(|is_ordered| is_ordered.then(|| "true".to_owned()))),
         ];
         values.into_iter().filter_map(|(name, value)| Some((name, value?.map_or(Operation::Delete, Operation::Set))))
-    }
-
-    fn needs_feature(&self) -> bool {
-        self.featured_configs().any(|(_, operation)| matches!(operation, Operation::Set(_)))
     }
 }
 
@@ -179,10 +179,6 @@ impl Admin {
         if settings::paused_topics(&group_configs).contains(&name.topic) {
             warnings.push("the queue is paused, so its workers get no jobs".to_owned());
         }
-        if !self.set_safeguards(&group, &group_configs).await? {
-            let names = SAFEGUARDS.join(" and ");
-            warnings.push(format!("a broker is too old for {names}: repeat this command after the upgrade"));
-        }
 
         let topic = self.created_topic(&name.topic).await?;
         let begun = self.begin_queue(name, &topic).await?;
@@ -201,8 +197,7 @@ impl Admin {
 
     /// Checks `queue` as [`Admin::create_queue`] does before its first change.
     ///
-    /// Errors: [`queues::Error::NotShareGroup`], [`queues::Error::NeedsUpgrade`], and the rejection of a name or a
-    /// value.
+    /// Errors: [`queues::Error::NotShareGroup`], and the rejection of a name or a value.
     pub async fn validate_queue(&self, queue: &NewQueue) -> Result<()> {
         self.plan_queue(queue).await.map(drop)
     }
@@ -219,9 +214,6 @@ impl Admin {
         }
         // A cluster without share groups rejects this, before anything is changed.
         self.share_offsets(&name.group).await?;
-        if queue.needs_feature() {
-            self.require_queue_feature().await?;
-        }
 
         let new_topic = |name: &str, partitions, configs: &[(&str, &str)]| NewTopic {
             name: name.to_owned(),
@@ -255,7 +247,6 @@ impl Admin {
         }
 
         if let Some(concurrency @ 1..) = queue.concurrency {
-            self.require_queue_level(3).await?;
             let count = existing.map_or(partitions.unwrap_or(1).max(1) as usize, |topic| topic.partitions.len());
             if (concurrency as usize) < count {
                 return Err(queues::Error::ConcurrencyTooLow(count).into());
@@ -289,21 +280,6 @@ impl Admin {
         let names_prefix =
             |error: &Error| error.rejection().and_then(Rejection::message).is_some_and(|it| it.contains(PREFIX));
         self.alter_configs(group, operations, true).await.err().filter(names_prefix).map_or(Ok(()), Err)
-    }
-
-    /// Sets the safeguards for which the group, which has `configs`, has no value. Returns false if a broker is too old.
-    async fn set_safeguards(&self, group: &Resource, configs: &[Config]) -> Result<bool> {
-        let mut operations = Vec::new();
-        for name in SAFEGUARDS {
-            let Some(config) = configs.iter().find(|config| config.name == name) else { return Ok(false) };
-            if config.source != Source::Group {
-                operations.push((name.to_owned(), Operation::Set("true".to_owned())));
-            }
-        }
-        match self.alter_configs(group, &operations, false).await {
-            Err(error) if error.code() == Some(ErrorCode::InvalidConfig) => Ok(false),
-            altered => altered.map(|()| true),
-        }
     }
 
     /// Creates `topic`. If it exists, it gets the first `required` of the configs, and the others unless it has values
@@ -430,41 +406,41 @@ mod tests {
                 "share.auto.offset.reset=earliest",
                 "share.isolation.level=read_committed",
                 "share.retry.backoff.ms=2000",
-                target
+                target,
+                "share.assign.all.partitions=true",
+                "share.delivery.strict=true"
             ]
         );
         let own = ["share.auto.offset.reset", "share.isolation.level", BACKOFF, ATTEMPTS];
+        let own = [&own[..], &SAFEGUARDS].concat();
         assert_eq!(set_configs(&queue, &own), [target]);
         assert_eq!(
             set_configs(&NewQueue { attempts: Some(3), ..queue }, &own),
-            ["share.delivery.count.limit=3", target]
+            ["share.delivery.count.limit=3", target, "no share.retry.enable"]
         );
     }
 
     #[test]
-    fn configs_that_need_the_feature_are_named_only_to_leave_or_restore_their_defaults() {
+    fn a_default_is_restored_by_a_deletion() {
         let queue = |attempts, rate: &str, order_by_key| NewQueue {
             attempts: Some(attempts),
             rate: rate.parse().ok(),
             order_by_key: Some(order_by_key),
             ..NewQueue::new(QueueName::new("jobs", None))
         };
-        let featured = |queue: &NewQueue, own: &[&str]| {
-            let all = set_configs(queue, own).into_iter();
+        let resettable = |queue: &NewQueue| {
+            let all = set_configs(queue, &SAFEGUARDS).into_iter();
             Vec::from_iter(all.skip_while(|config| !config.starts_with(DEAD_LETTER_TOPIC)).skip(1))
         };
         let special = queue(1, "10/m", true);
-        assert!(special.needs_feature());
         assert_eq!(
-            featured(&special, &[]),
+            resettable(&special),
             ["share.retry.enable=false", "share.delivery.rate.window.ms=60000", "share.key.order.enable=true"]
         );
 
         let plain = queue(3, "10", false);
-        assert!(!plain.needs_feature());
-        assert!(featured(&plain, &[]).is_empty());
         assert_eq!(
-            featured(&plain, &[RETRY, RATE_WINDOW, KEY_ORDER]),
+            resettable(&plain),
             ["no share.retry.enable", "no share.delivery.rate.window.ms", "no share.key.order.enable"]
         );
     }

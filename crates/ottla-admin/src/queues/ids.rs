@@ -139,15 +139,14 @@ impl Admin {
             Vec::from_iter(ids.iter().map(|(partition, id)| (*partition, QueueAction::FindJob((*id).to_owned()))));
         let mut found = Vec::new();
         for outcome in self.repeat_commands(&queue.group, topic, &actions, self.timeout()).await {
-            match outcome {
-                Ok(QueueReply::Found { job, searched_to }) => found.push(Found { job, searched_to }),
+            match outcome? {
+                QueueReply::Found { job, searched_to } => found.push(Found { job, searched_to }),
                 // No worker has begun in a new partition.
-                Ok(QueueReply::NoQueue) if self.reads_topic(queue).await? => {
+                QueueReply::NoQueue if self.reads_topic(queue).await? => {
                     found.push(Found { job: None, searched_to: Offset::ZERO })
                 }
-                Ok(QueueReply::NoQueue) => return Err(queues::Error::UnknownQueue(queue.clone()).into()),
-                Ok(_) => return Err(Error::InvalidResponse(ApiKey::ShareAcknowledge)),
-                Err(error) => return Err(self.explain_unsupported(error).await),
+                QueueReply::NoQueue => return Err(queues::Error::UnknownQueue(queue.clone()).into()),
+                _ => return Err(Error::InvalidResponse(ApiKey::ShareAcknowledge)),
             }
         }
         Ok(found)

@@ -87,7 +87,7 @@ impl Admin {
     /// Looks up a job in the queue of `group`, without its record.
     ///
     /// Errors: [`Error::UnknownTopic`], [`Error::UnknownPartition`], [`queues::Error::UnknownQueue`],
-    /// [`queues::Error::UnknownJob`], [`queues::Error::NeedsUpgrade`].
+    /// [`queues::Error::UnknownJob`].
     pub async fn describe_job(&self, group: &str, id: &JobId) -> Result<Job> {
         self.run_on_job(group, id, QueueAction::DescribeJob).await
     }
@@ -164,11 +164,10 @@ impl Admin {
         }
         let actions = [(id.partition, action(Offset(id.offset)))];
         let mut replies = match self.run_commands(group, &topic, actions.into()).await {
-            Ok(replies) => replies,
             Err(error) if error.code() == Some(ErrorCode::PolicyViolation) => {
                 return Err(queues::Error::TooManyJobsAhead(topic.name).into());
             }
-            Err(error) => return Err(self.explain_unsupported(error).await),
+            replies => replies?,
         };
         match replies.remove(&id.partition) {
             Some(QueueReply::Job(status)) => Job::new(&id.topic, id.partition, status).ok_or_else(unknown),

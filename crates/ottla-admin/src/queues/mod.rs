@@ -1,7 +1,7 @@
 //! Queues: topics that share groups work off job by job. `docs/using/queues.md` is the manual.
 //!
 //! - `create.rs` sets a queue up, and `delete.rs` removes it. `settings.rs` reads its settings, and `add.rs` adds jobs.
-//! - `pause.rs` pauses it, `rate.rs` reads and writes its rate, and `feature.rs` checks that the cluster has these.
+//! - `pause.rs` pauses it, and `rate.rs` reads and writes its rate.
 //! - `job.rs` looks up, cancels and promotes one job. `backlog.rs` lists the waiting and the delayed ones.
 //! - `ids.rs` finds jobs by the ids that their users gave them, and keeps those unique. `changes.rs` lists the jobs that have changed.
 //! - `describe.rs` counts jobs, and `open.rs` lists, retries and purges unfinished ones. Both ask the leaders through `commands.rs`.
@@ -19,7 +19,6 @@ mod dead;
 mod dead_removal;
 mod delete;
 mod describe;
-mod feature;
 mod ids;
 mod job;
 mod letters;
@@ -36,7 +35,7 @@ pub use ottla_protocol::schedule::{Schedule, Timing};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-pub use self::add::{AddedJob, BackoffType, JobNeeds, JobProducer, NewJob};
+pub use self::add::{AddedJob, BackoffType, JobProducer, NewJob};
 pub use self::backlog::{JobCursor, JobList, JobPage, JobQuery};
 pub use self::changes::{ChangeCursor, Changes};
 pub use self::create::{CreatedQueue, NewQueue};
@@ -111,9 +110,6 @@ pub enum Error {
         /// The failure of the others.
         source: Box<crate::Error>,
     },
-    /// The cluster is below the level of `ottla.queue.version` that the operation needs.
-    #[error("this needs the feature ottla.queue.version, to which the cluster has not been upgraded")]
-    NeedsUpgrade,
     /// The offset is beyond the end of its partition, or is a transaction marker.
     #[error("there is no job {0}")]
     UnknownJob(JobId),

@@ -68,10 +68,7 @@ impl Admin {
 
     /// Like [`Admin::purge_queue`], but active jobs stay, and so do the delayed and retrying ones unless `delayed`.
     pub async fn drain_queue(&self, name: &QueueName, delayed: bool) -> Result<()> {
-        match self.run_everywhere(name, QueueAction::Drain { delayed }).await {
-            Err(error) => Err(self.explain_unsupported(error).await),
-            drained => drained,
-        }
+        self.run_everywhere(name, QueueAction::Drain { delayed }).await
     }
 
     async fn run_everywhere(&self, name: &QueueName, action: QueueAction) -> Result<()> {

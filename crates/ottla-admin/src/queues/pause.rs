@@ -16,9 +16,8 @@ impl Admin {
     /// Pauses or resumes a queue. While it is paused, workers get no jobs, but can finish those that they hold.
     ///
     /// Waits until all live brokers have the setting, and returns the ids of those that have not confirmed it in time.
-    /// They obey it once they have caught up. Errors: [`queues::Error::UnknownQueue`], [`queues::Error::NeedsUpgrade`].
+    /// They obey it once they have caught up. Errors: [`queues::Error::UnknownQueue`].
     pub async fn set_queue_paused(&self, name: &QueueName, is_paused: bool) -> Result<Vec<i32>> {
-        self.require_queue_feature().await?;
         // A pause outlasts a topic that is deleted by itself, and has to be ended also then.
         if is_paused || !self.is_paused(name).await? {
             let topic = self.topic(&name.topic).await?;

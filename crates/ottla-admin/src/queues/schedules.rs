@@ -79,10 +79,6 @@ impl Admin {
     pub async fn set_schedule(&self, queue: &QueueName, schedule: Schedule) -> Result<ScheduleDescription> {
         // The broker would close the connection for a request that is far too large. It checks the ticks by its own clock.
         check_schedule(&schedule, Timestamp(0))?;
-        if schedule.skip_if_waiting {
-            // An older leader would ignore it.
-            self.require_queue_level(2).await?;
-        }
         let topic = self.topic(&queue.topic).await?;
         let mut set = self.run_on_schedules(queue, &topic, ScheduleAction::Set(Box::new(schedule))).await?;
         set.pop().ok_or(Error::InvalidResponse(ApiKey::ShareAcknowledge))
@@ -135,10 +131,7 @@ impl Admin {
         action: ScheduleAction,
     ) -> Result<Vec<ScheduleDescription>> {
         let actions = BTreeMap::from([(SCHEDULE_PARTITION.0, QueueAction::Schedules(action))]);
-        let mut replies = match self.run_commands(&queue.group, topic, actions).await {
-            Ok(replies) => replies,
-            Err(error) => return Err(self.explain_unsupported(error).await),
-        };
+        let mut replies = self.run_commands(&queue.group, topic, actions).await?;
         match replies.remove(&SCHEDULE_PARTITION.0) {
             Some(QueueReply::Schedules(all)) => Ok(all.into_iter().map(|status| describe(queue, status)).collect()),
             Some(QueueReply::Invalid(reason)) => Err(queues::Error::InvalidSchedule(reason).into()),

@@ -23,7 +23,7 @@ pub(super) const KEY_ORDER: &str = "share.key.order.enable";
 pub(super) const PAUSED_TOPICS: &str = "share.paused.topics";
 pub(super) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
-/// The group's settings that are `true` in a queue, and that brokers of earlier versions do not know.
+/// The group's settings that are `true` in a queue.
 pub(super) const SAFEGUARDS: [&str; 2] = ["share.assign.all.partitions", "share.delivery.strict"];
 
 /// The topic's settings that are `true` in a queue.

@@ -73,9 +73,7 @@ fn warn_if_waiting(context: &Context, action: &str) {
 }
 
 fn writes_points(context: &Context) -> bool {
-    let image = context.image();
-    let is_ready = !image.awaits_restore() && image.check_backup_level().is_ok();
-    context.parts.store.is_some() && !context.is_detached() && is_ready
+    context.parts.store.is_some() && !context.is_detached() && !context.image().awaits_restore()
 }
 
 /// Asks the coordinator, which may change meanwhile.

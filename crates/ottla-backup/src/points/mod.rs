@@ -184,7 +184,6 @@ async fn next_round(context: &Context, released: Option<u64>) -> Result<Arc<Poin
     context.bucket()?;
     reject_if_read_only(context)?;
     reject_during_restore(context)?;
-    context.image().check_backup_level().map_err(Error::Rejected)?;
     let (waiter, mut point) = oneshot::channel();
     context.rounds.waiting.lock().retain(|(_, waiter)| !waiter.is_closed());
     context.rounds.waiting.lock().push((released, waiter));

@@ -30,7 +30,6 @@ struct Facts {
     /// True if the topic's configs let it be tiered.
     wants_tiering: bool,
     is_tiering_enabled: bool,
-    is_upgraded: bool,
     /// True if the cluster writes the next root. No other one can keep the chunks from the sweep.
     owns_bucket: bool,
 }
@@ -58,7 +57,6 @@ impl Facts {
             (!self.wants_tiering, "the topic's configs do not allow tiering"),
             (!self.owns_bucket, "this cluster does not write to the bucket"),
             (!self.is_tiering_enabled, "tiering is not enabled in this cluster"),
-            (!self.is_upgraded, "the cluster has an older feature level (`ottla cluster upgrade` raises it)"),
         ];
         let first = obstacles.into_iter().find(|(applies, _)| *applies);
         first.map_or(Evicted::Shared, |(_, reason)| Evicted::Downloaded(reason))
@@ -86,7 +84,6 @@ pub(super) async fn choose(
         has_missing: archives().any(|archive| archive.has_missing()),
         wants_tiering: topic.has_remote_storage() && context.settings_of(topic).obstacle_to_tiering().is_none(),
         is_tiering_enabled: tiering.is_allowed && tiering.is_enabled,
-        is_upgraded: context.image().can_share_chunks(),
         owns_bucket: owns_bucket(context).await?,
     };
     Ok(facts.decide())
@@ -130,7 +127,6 @@ mod tests {
         has_missing: false,
         wants_tiering: true,
         is_tiering_enabled: true,
-        is_upgraded: true,
         owns_bucket: true,
     };
 
@@ -143,10 +139,7 @@ mod tests {
             (Facts { has_missing: true, ..ALL_WELL }, "has lost"),
             (Facts { wants_tiering: false, ..ALL_WELL }, "configs"),
             (Facts { is_tiering_enabled: false, ..ALL_WELL }, "not enabled"),
-            (Facts { is_upgraded: false, ..ALL_WELL }, "ottla cluster upgrade"),
             (Facts { owns_bucket: false, ..ALL_WELL }, "does not write"),
-            // An upgrade would not help a drill.
-            (Facts { owns_bucket: false, is_upgraded: false, ..ALL_WELL }, "does not write"),
         ];
         for (facts, expected) in table {
             assert!(matches!(facts.decide(), Evicted::Downloaded(reason) if reason.contains(expected)), "{expected}");

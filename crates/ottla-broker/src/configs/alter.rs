@@ -19,11 +19,10 @@ use ottla_settings::{Alteration, Operation, Owner};
 
 use super::loggers::alter_loggers;
 use super::request::{Mode, Operations, ResourceRequest, Target};
-use super::{ConfigManager, authorize, dead_letters, deletion, invalid, queue_settings, tiering, tls};
+use super::{ConfigManager, authorize, dead_letters, deletion, invalid, tiering, tls};
 use crate::audit::settle;
 use crate::error::Failure;
 use crate::topics::internal::QUEUE_STATE;
-use crate::validation;
 
 /// The requests have no timeout of their own. Clients time out after 30 s.
 const TIMEOUT: Duration = Duration::from_secs(25);
@@ -175,20 +174,15 @@ impl Plan {
             }
         }
         let mut alteration = ottla_settings::alter(&manager.config.layers(), owner, &based_on, &operations)?;
-        if let (Owner::Group | Owner::Subscription, level @ ..3) = (owner, image.record_level()) {
-            // The active controller may be of a version that cannot even read the request.
-            return Err(Error::UpgradeRequired { level, required: 3 }.into());
-        }
         check_way_back(&image, &alteration)?;
         if let ConfigResource::Group(group_id) = &resource {
             dead_letters::authorize(manager, rights, group_id, &based_on, &alteration).await?;
         }
         dead_letters::check(&image, &alteration)?;
-        queue_settings::check(&image, &alteration)?;
         check_queue_state_stays_compacted(&resource, &based_on, &alteration)?;
         if owner == Owner::Cluster {
             check_maintained_stay(&based_on, &alteration)?;
-            tiering::check_cluster(&image, &manager.config.live().get(), &alteration)?;
+            tiering::check_cluster(&manager.config.live().get(), &alteration)?;
             deletion::record_resumption(&image, &mut alteration, manager.clock.wall());
         }
         if let ConfigResource::Topic(name) = &resource
@@ -196,9 +190,6 @@ impl Plan {
         {
             tiering::check_topic(&manager.config, topic, &alteration)?;
             deletion::resume_with_policy(&manager.config.layers(), topic, &operations, &mut alteration);
-        }
-        if owner == Owner::Topic {
-            validation::check_configs(&image, |name| alteration.changes.get(name)?.as_ref())?;
         }
         if owner == Owner::Broker {
             tls::check(manager, &Vec::from_iter(operations.into_keys()), &based_on, &alteration).await?;

@@ -58,10 +58,6 @@ pub(super) async fn authorize(
 /// Checks that the group has no queue in a topic that `rights` do not allow to read.
 async fn check_sources(manager: &ConfigManager, rights: &Rights, group_id: &str) -> Result<(), Failure> {
     let image = manager.cluster.image();
-    if image.may_have_version_0_4() {
-        return rights.check(AclOperation::Read, Resource::group(group_id)).map_err(Failure::unauthorized);
-    }
-
     let mut unreadable = Vec::new();
     for topic in image.topics.iter().filter(|it| !rights.allows(AclOperation::Read, Resource::topic(it.name.as_str())))
     {

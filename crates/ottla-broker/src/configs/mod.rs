@@ -9,7 +9,6 @@ mod broker_config;
 mod dead_letters;
 mod deletion;
 mod loggers;
-mod queue_settings;
 pub mod request;
 mod tiering;
 mod tls;

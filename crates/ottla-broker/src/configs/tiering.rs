@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_metadata::{Image, TIERING_ENABLE, Topic};
+use ottla_metadata::{TIERING_ENABLE, Topic};
 use ottla_protocol::ErrorCode;
 use ottla_settings::{Alteration, BrokerSettings, TopicSettings};
 
@@ -15,7 +15,7 @@ const DISABLED_WITHOUT_DELETION: &str = "It is invalid to disable remote storage
     remote storage and delete all remote data, please set `remote.storage.enable=false,remote.log.delete.on.disable=true`.";
 
 /// Rejects an `alteration` of the cluster that enables tiering although it cannot work.
-pub(super) fn check_cluster(image: &Image, settings: &BrokerSettings, alteration: &Alteration) -> Result<(), Failure> {
+pub(super) fn check_cluster(settings: &BrokerSettings, alteration: &Alteration) -> Result<(), Failure> {
     let value = alteration.changes.get(TIERING_ENABLE).and_then(Option::as_ref);
     if !value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
         return Ok(());
@@ -25,7 +25,7 @@ pub(super) fn check_cluster(image: &Image, settings: &BrokerSettings, alteration
             "tiered storage needs bucket.url and remote.log.storage.system.enable=true on all brokers",
         ));
     }
-    image.check_tiering_level().map_err(rejected)
+    Ok(())
 }
 
 /// Rejects an `alteration` after which a tiered topic would need all its records on the brokers' disks.

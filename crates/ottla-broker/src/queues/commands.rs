@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::queue_headers::LETTER_TOPIC;
 use ottla_base::{DueKey, Lane, LeaderEpoch, Mark, Offset, Timestamp};
-use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
+use ottla_metadata::{AclOperation, Image};
 use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::dead::DeadAction;
@@ -199,15 +199,6 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
     check_topic(image, rights, on_topic, id)
 }
 
-/// The level of `ottla.queue.version` below which an older node could not load or obey what `action` stores.
-fn needed_level(action: &QueueAction) -> i16 {
-    match action {
-        QueueAction::Schedules(ScheduleAction::Set(schedule)) => 1 + i16::from(schedule.skip_if_waiting),
-        QueueAction::Cancel(_) | QueueAction::Remove(_) | QueueAction::Promote(_) => 1,
-        _ => 0,
-    }
-}
-
 /// Returns true if `action` adds jobs or changes their state. A mirror would undo that with the source's next position.
 fn changes_jobs(action: &QueueAction) -> bool {
     use QueueAction::{Cancel, Dead, Drain, Promote, Purge, Remove, Reopen, RetryNow, Schedules};
@@ -228,10 +219,7 @@ fn changes_jobs(action: &QueueAction) -> bool {
 /// A schedule that `command` sets belongs to `owner`.
 async fn run(host: &Arc<Queues>, command: QueueCommand, owner: Option<Owner>) -> Result<QueueReply, Failure> {
     let QueueCommand { group_id, topic_id, partition, action } = command;
-    check_group(&host.cluster.image(), &group_id)?;
-    if host.cluster.image().feature_level(QUEUE_FEATURE) < needed_level(&action) {
-        return Err(ErrorCode::UnsupportedVersion.into());
-    }
+    check_group(&group_id)?;
     let partition = host.partitions.get_by_id(topic_id, partition)?;
     let leader_epoch = partition.leader_epoch()?;
     if action == QueueAction::DescribeLog {

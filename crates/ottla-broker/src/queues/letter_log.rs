@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ottla_base::{Lane, Offset, TopicId};
 use ottla_coordinator::PartitionId;
-use ottla_metadata::{Image, QUEUE_FEATURE};
+use ottla_metadata::Image;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueAction, QueueCommand, QueueReply};
@@ -20,11 +20,8 @@ use crate::error::Failure;
 /// The pause between two looks at the letters of queues that have dead jobs.
 pub(super) const FOLLOW_PAUSE: Duration = Duration::from_secs(10);
 
-/// The dead-letter topic of a group with `settings`, if it exists and all nodes can load tracked dead jobs.
+/// The dead-letter topic of a group with `settings`, if it exists.
 pub(super) fn tracked_topic(image: &Image, settings: &ShareGroupSettings) -> Option<TopicId> {
-    if image.feature_level(QUEUE_FEATURE) < 3 {
-        return None;
-    }
     Some(image.topics.by_name(settings.dead_letter_topic.as_deref()?)?.topic_id)
 }
 

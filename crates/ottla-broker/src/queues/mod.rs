@@ -43,7 +43,7 @@ use std::time::Duration;
 
 use ottla_base::{Clock, Lane, TopicPartition, Workers, memory};
 use ottla_coordinator::PartitionId;
-use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
+use ottla_metadata::{AclOperation, Image};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueCommand, QueueStatus};
@@ -73,7 +73,7 @@ use crate::cluster::links::Links;
 use crate::error::Failure;
 use crate::internal_append::InternalAppender;
 use crate::quotas::Quotas;
-use crate::state_store::{StateStore, check_enabled};
+use crate::state_store::StateStore;
 use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Partitions};
 
 /// The longest id of a group with queues, in bytes. Each key in `__queue_state` repeats it.
@@ -194,9 +194,8 @@ pub async fn load_job_queues(host: Arc<Queues>) {
     }
 }
 
-/// Checks that all nodes of the cluster know queues, and that a group with this id can have some.
-pub fn check_group(image: &Image, group_id: &str) -> Result<(), Failure> {
-    check_enabled(image)?;
+/// Checks that a group with this id can have queues.
+pub fn check_group(group_id: &str) -> Result<(), Failure> {
     if group_id.len() > GROUP_ID_BYTES_MAX {
         let message = format!("The id of a share group has at most {GROUP_ID_BYTES_MAX} bytes.");
         return Err(Failure::new(ErrorCode::InvalidGroupId, message));
@@ -237,7 +236,6 @@ fn open(host: &Arc<Queues>, partition: &Arc<Partition>) -> Result<Arc<LeaderQueu
     if let Some(leader) = all.get(&id).filter(is_current) {
         return Ok(leader.clone());
     }
-    check_enabled(&host.cluster.image())?;
     let leader = Arc::new(LeaderQueues::new(partition.clone(), leader_epoch, host));
     all.insert(id, leader.clone());
     drop(all);
@@ -278,10 +276,9 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         has_dead_letters: settings.dead_letter_topic.is_some() || image.may_lack_queue_settings(partition.topic_id()),
         letter_topic: letter_log::tracked_topic(&image, settings),
         obeys_headers: partition.config().queue.obeys_headers,
-        obeys_priorities: image.feature_level(QUEUE_FEATURE) > 1,
         is_paused: partition.is_mirrored() || settings.paused_topics.iter().any(|paused| paused == topic),
         orders_by_key: settings.orders_by_key,
-        history_bytes_max: if image.feature_level(QUEUE_FEATURE) > 0 { history_bytes } else { 0 },
+        history_bytes_max: history_bytes,
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use ottla_base::{BrokerId, PartitionIndex};
 use ottla_coordinator::PartitionId;
 use ottla_coordinator::registry::{Chunk, Scan};
-use ottla_metadata::{REGISTRY_FEATURE, REGISTRY_TOPIC};
+use ottla_metadata::REGISTRY_TOPIC;
 use ottla_net::timer;
 use ottla_protocol::registry::{Error, ErrorKind, Resolved, SchemaKey};
 use ottla_protocol::tags;
@@ -98,10 +98,6 @@ impl Route {
 
     async fn create(&self) -> Result<PartitionId, Error> {
         let cluster = &self.brokers.cluster;
-        if cluster.image().feature_level(REGISTRY_FEATURE) == 0 {
-            let message = "The schema registry is disabled until all nodes have it and `ottla cluster upgrade` is run";
-            return Err(Error::new(ErrorKind::NotPermitted, message));
-        }
         let _creation = self.creation.lock().await;
         let created = create_topic(&self.topic_creator, self.config.at_startup(), REGISTRY_TOPIC).await;
         created.map_err(|failure| unavailable(format_args!("__schemas could not be created: {}", failure.code)))?;

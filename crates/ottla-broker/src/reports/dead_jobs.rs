@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{BrokerId, Lane, PartitionIndex, TopicPartition};
-use ottla_metadata::{Image, QUEUE_FEATURE};
+use ottla_metadata::Image;
 use ottla_net::{offload, timer};
 use ottla_protocol::dead::{Tally, tracked_from};
 use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
@@ -79,10 +79,6 @@ fn count_untracked(mut place: Place, log: Position, tracked: Option<(i64, Positi
 /// The tallies of all queues of each of `group_ids`, from their coordinators.
 async fn tallies(reports: &Arc<Reports>, group_ids: &[&str]) -> Vec<Option<Vec<Tally>>> {
     let image = reports.cluster.image();
-    if image.feature_level(QUEUE_FEATURE) < 3 {
-        return vec![Some(Vec::new()); group_ids.len()];
-    }
-
     let coordinators = Vec::from_iter(group_ids.iter().map(|group_id| coordinator_of(&image, group_id)));
     let asked = BTreeSet::from_iter(coordinators.iter().flatten().copied());
     let replies = join_all(asked.iter().map(|coordinator| queues_of(reports, *coordinator))).await;

@@ -49,8 +49,8 @@ impl Rewind {
         let topic = image.topics.by_name(topic_partition.topic.as_str()).filter(|topic| !topic.is_mirrored())?;
         let partition = topic.partition(topic_partition.partition).filter(|_| committed.is_for(topic.topic_id))?;
 
-        // The clock of the recovery may have been behind. Version 0.4 stores no epochs.
-        let has_old_epoch = !image.may_have_version_0_4() && partition.has_skipped_since(committed.commit_epoch);
+        // The clock of the recovery may have been behind.
+        let has_old_epoch = partition.has_skipped_since(committed.commit_epoch);
         if committed.commit_timestamp >= self.recovered_at && !has_old_epoch {
             return None;
         }

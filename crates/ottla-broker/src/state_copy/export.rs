@@ -25,11 +25,8 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 const REQUEST_BYTES_MAX: usize = 64 * EXPORTS_MAX;
 
 impl StateCopy {
-    /// Serves an encoded [`ExportRequest`]. Errors: INVALID_REQUEST, and UNSUPPORTED_VERSION before the upgrade.
+    /// Serves an encoded [`ExportRequest`]. Errors: INVALID_REQUEST.
     pub async fn export(self: Arc<Self>, rights: Rights, body: Bytes) -> Result<Bytes, ErrorCode> {
-        if self.cluster.image().may_have_version_0_4() {
-            return Err(ErrorCode::UnsupportedVersion);
-        }
         let request =
             Some(body).filter(|body| body.len() <= REQUEST_BYTES_MAX).and_then(|it| ExportRequest::decode(it).ok());
         let is_bounded = |it: &ExportRequest| it.states.len() <= if it.wants_entries { 1 } else { EXPORTS_MAX };

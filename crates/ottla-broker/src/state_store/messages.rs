@@ -37,7 +37,7 @@ pub(super) struct StateCall {
     pub(super) preceding: u64,
     #[prost(bool, tag = "9")]
     pub(super) is_partial: bool,
-    /// Makes it a peek at the keys with this prefix. Version 0.4 would take that for a load.
+    /// Makes it a peek at the keys with this prefix.
     #[prost(bytes = "bytes", optional, tag = "10")]
     pub(super) peeked: Option<Bytes>,
 }

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::{Clock, Instant, LeaderEpoch, Now, Offset, TopicId};
 use ottla_coordinator::{DeletedPartition, LoadError, LoadReport, PartitionId, QueueStateShard};
-use ottla_metadata::{Image, SHARE_FEATURE};
+use ottla_metadata::Image;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use prost::Message;
@@ -42,14 +42,6 @@ pub struct StateStore {
 
 /// A loaded shard of `__queue_state`.
 pub(crate) struct QueueStore(pub(crate) QueueStateShard<ReplicaWriter>);
-
-/// Checks that all nodes of the cluster know `__queue_state`.
-pub(crate) fn check_enabled(image: &Image) -> Result<(), Failure> {
-    if image.feature_level(SHARE_FEATURE) > 0 {
-        return Ok(());
-    }
-    Err(Failure::new(ErrorCode::UnsupportedVersion, "share groups are disabled until `ottla cluster upgrade` is run"))
-}
 
 /// True if the topic exists, or a restore is about to create it.
 fn may_have_state(image: &Image, topic_id: TopicId) -> bool {
@@ -89,30 +81,26 @@ impl StateStore {
         Ok(StateReplies { replies }.encode_to_vec().into())
     }
 
-    /// True if the state of `id` has `key`. Errors: those of [`StateStore::peek`].
+    /// True if the state of `id` has `key`.
     pub(crate) async fn contains(&self, id: PartitionId, key: &[u8]) -> Result<bool, ErrorCode> {
         Ok(self.peek(id, key).await?.entries.iter().any(|entry| entry.key == key))
     }
 
-    /// The version of the state of `id`, if it has any. Errors: those of [`StateStore::peek`].
+    /// The version of the state of `id`, if it has any.
     pub(crate) async fn version(&self, id: PartitionId) -> Result<Option<StateVersion>, ErrorCode> {
         // No key begins like this.
         Ok(self.peek(id, &[u8::MAX]).await?.version)
     }
 
-    /// The state of `id` at one moment. Errors: those of [`StateStore::peek`].
+    /// The state of `id` at one moment.
     pub(crate) async fn snapshot(&self, id: PartitionId) -> Result<(Option<StateVersion>, StoredState), ErrorCode> {
         let reply = self.peek(id, &[]).await?;
         Ok((reply.version, StoredState(reply.entries)))
     }
 
-    /// Reads the entries whose keys begin with `prefix`, and fences nobody. Errors: UNSUPPORTED_VERSION before the upgrade.
+    /// Reads the entries whose keys begin with `prefix`, and fences nobody.
     async fn peek(&self, id: PartitionId, prefix: &[u8]) -> Result<StateReply, ErrorCode> {
-        let image = self.cluster.image();
-        if image.may_have_version_0_4() {
-            return Err(ErrorCode::UnsupportedVersion);
-        }
-        if image.topics.by_name(QUEUE_STATE).is_none() {
+        if self.cluster.image().topics.by_name(QUEUE_STATE).is_none() {
             return Ok(StateReply::default());
         }
         self.call(StateCall { peeked: Some(Bytes::copy_from_slice(prefix)), ..StateCall::about(id) }).await

@@ -48,9 +48,7 @@ impl Strays {
             let cause = "the state of its groups is offline or set aside: `ottla cluster describe` has the remedy";
             return unknown(ErrorCode::InvalidPartitions, cause);
         }
-        // Brokers of that version do not know the call.
-        let lacks_answer = answers.contains(&None) && !image.may_have_version_0_4();
-        if lacks_answer || answers.iter().flatten().any(|traces| traces.is_loading) {
+        if answers.contains(&None) || answers.iter().flatten().any(|traces| traces.is_loading) {
             return unknown(ErrorCode::CoordinatorNotAvailable, "a coordinator of its groups is not available");
         }
         Ok(())

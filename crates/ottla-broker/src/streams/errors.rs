@@ -32,10 +32,6 @@ pub(super) fn compacted() -> Error {
     Error::new("ERR the topic is compacted, and so it is read-only for Redis clients")
 }
 
-pub(super) fn not_upgraded() -> Error {
-    Error::new("ERR streams are disabled until `ottla cluster upgrade` is run")
-}
-
 pub(super) fn malformed_state() -> Error {
     Error::new("ERR the stored state of the stream is malformed, or of a newer version")
 }

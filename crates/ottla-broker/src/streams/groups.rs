@@ -21,12 +21,7 @@ pub(crate) fn stream_of((topic_id, PartitionIndex(index)): PartitionId) -> Optio
 /// The groups of a stream by name, with only their numbers; `None` if its leader is unavailable. The caller sets the deadline.
 pub(crate) async fn describe(streams: Arc<Streams>, id: PartitionId) -> Option<BTreeMap<Bytes, RedisGroupReport>> {
     // The stream is found by its id, and not by the command's key.
-    let command = if streams.cluster.image().may_have_version_0_4() {
-        Command::from_args(&["XINFO", "GROUPS", "key"].map(Bytes::from)).ok()?
-    } else {
-        Command::report()
-    };
-    let work = Work { commands: vec![command], protocol: Protocol::Resp2, is_atomic: false };
+    let work = Work { commands: vec![Command::report()], protocol: Protocol::Resp2, is_atomic: false };
     match route::run(&streams, id, work).await.ok()?.outcomes.pop()? {
         Outcome::Reply(reply) => parse(&reply),
         Outcome::Empty(_) => None,

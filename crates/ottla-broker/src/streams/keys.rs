@@ -12,7 +12,7 @@ use ottla_stream::{Error, key_of, topic_of};
 
 use super::Streams;
 use super::errors::error_of;
-use super::leader::{Work, check_enabled};
+use super::leader::Work;
 use super::remote;
 use crate::error::Failure;
 use crate::topics::internal::{CLUSTER_METADATA, is_internal};
@@ -79,7 +79,6 @@ impl Key {
 
     /// Creates the topic, unless it exists, and waits until this broker has applied it.
     pub(super) async fn create(&self, streams: &Streams) -> Result<(), Error> {
-        check_enabled(streams)?;
         if let Some(index) = self.partition {
             return Err(Error::new(format!(
                 "ERR the key names partition {index} of the topic '{}', which does not exist",

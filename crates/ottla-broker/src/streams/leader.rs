@@ -16,7 +16,6 @@ use tokio::sync::{Notify, oneshot};
 use super::watchers::Watcher;
 use super::{Streams, driver, errors, rights, schemas};
 use crate::fetch::wait_for_download;
-use crate::state_store;
 
 /// The longest pause of work that waits for the bucket.
 const BUCKET_PAUSE_MAX: Duration = Duration::from_millis(100);
@@ -116,7 +115,6 @@ impl LeaderStream {
         if let Some(leader) = all.get(&id).filter(is_current) {
             return Ok(leader.clone());
         }
-        check_enabled(streams).map_err(Fault::Rejected)?;
         let image = streams.cluster.image();
         let topic = image.topics.by_id(id.0).ok_or(Fault::Unavailable)?;
         let leader = Arc::new(LeaderStream {
@@ -270,9 +268,4 @@ pub async fn await_load(streams: &Arc<Streams>, partition: &Partition) {
         // The caller's next append finds out which.
         let _ = leader.run(streams, Work::none()).await;
     }
-}
-
-/// Checks that all nodes of the cluster know `__queue_state`, and so streams.
-pub(super) fn check_enabled(streams: &Streams) -> Result<(), Error> {
-    state_store::check_enabled(&streams.cluster.image()).map_err(|_| errors::not_upgraded())
 }

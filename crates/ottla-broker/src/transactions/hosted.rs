@@ -10,7 +10,6 @@ use ottla_coordinator::{
     DeletedPartition, LoadError, LoadReport, NewProducerId, Now, Reply, TransactionConfig, TransactionError,
     TransactionShard,
 };
-use ottla_metadata::{Image, TRANSACTION_FEATURE};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_settings::BrokerSettings;
@@ -135,16 +134,6 @@ impl Coordinator for TransactionCoordinator {
     fn forget_partitions(&mut self, _: &[DeletedPartition], _: Now) {}
 
     fn resign(self) {}
-}
-
-/// Checks that all nodes of the cluster can take part in transactions. Errors: TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-/// which older nodes return too, and which both librdkafka and the Java client take for final at once.
-pub fn check_enabled(image: &Image) -> Result<(), Failure> {
-    if image.feature_level(TRANSACTION_FEATURE) > 0 {
-        return Ok(());
-    }
-    let message = "transactions are disabled until `ottla cluster upgrade` is run";
-    Err(Failure::new(ErrorCode::TransactionalIdAuthorizationFailed, message))
 }
 
 /// Runs `operation` on the coordinator of `transactional_id`, and returns its response once clients may see that.

@@ -26,7 +26,7 @@ mod verification;
 pub use add_partitions::{AddPartitions, add_partitions, add_partitions_of_client};
 pub use endings::end_transactions;
 pub(crate) use hosted::TransactionSettings;
-pub use hosted::{HOLD_MAX, TransactionCoordinator, check_enabled, run};
+pub use hosted::{HOLD_MAX, TransactionCoordinator, run};
 pub use metrics::TransactionMetrics;
 pub use stamp::Stamp;
 pub use unclean_elections::end_transaction;

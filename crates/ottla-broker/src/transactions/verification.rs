@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use ottla_base::{ProducerEpoch, ProducerId, memory};
-use ottla_metadata::{Image, TRANSACTION_FEATURE};
+use ottla_metadata::Image;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use ottla_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
@@ -126,12 +126,6 @@ fn guard(
     let image = service.cluster.image();
     let name = partition.topic_partition().clone();
     let topic_id = partition.topic_id();
-    if image.feature_level(TRANSACTION_FEATURE) == 0 {
-        return Err(Failure::new(
-            ErrorCode::InvalidTxnState,
-            "transactions are disabled until `ottla cluster upgrade` is run",
-        ));
-    }
     // A coordinator sends no marker to a partition that its metadata lacks.
     let known = image.partition(topic_id, name.partition).ok_or(ErrorCode::NotLeaderOrFollower)?;
     Ok((guard, Some(Target { name, topic_id, leader_epoch: known.leader_epoch })))

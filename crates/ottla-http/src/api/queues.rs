@@ -54,7 +54,7 @@ pub(crate) struct Queue {
     description: QueueDescription,
     /// The accepted jobs of `totals` by the time from their last delivery.
     processing: Vec<TimeBucket>,
-    /// False until `ottla cluster upgrade`. Until then, a reject's `keep` removes no dead job.
+    /// Always true. The Node.js package of the previous release reads it.
     tracks_dead_jobs: bool,
 }
 
@@ -97,8 +97,8 @@ pub(crate) async fn queues(call: Call) -> Result<List<QueueSummary>> {
 
 pub(crate) async fn queue(call: Call) -> Result<Queue> {
     let (admin, name) = (call.views(), call.queue()?);
-    let (description, tracks_dead_jobs) = tokio::try_join!(admin.describe_queue(&name), admin.tracks_dead_jobs())?;
-    Ok(Queue { processing: time_buckets(&description.totals), description, tracks_dead_jobs })
+    let description = admin.describe_queue(&name).await?;
+    Ok(Queue { processing: time_buckets(&description.totals), description, tracks_dead_jobs: true })
 }
 
 pub(crate) fn time_buckets(totals: &QueueTotals) -> Vec<TimeBucket> {

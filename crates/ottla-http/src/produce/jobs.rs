@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobNeeds, NewJob, PlacedJob, QueueName, Uniqueness};
+use ottla_admin::queues::{AddedJob, BackoffType, JobId, NewJob, PlacedJob, QueueName, Uniqueness};
 use ottla_base::{Timestamp, queue_headers};
 use ottla_net::timer::{self, Instant};
 use parking_lot::Mutex;
@@ -108,9 +108,9 @@ struct JobPlace {
     placed: PlacedJob,
 }
 
-/// The topics that have passed a check of the options of jobs, each with the options and the time.
+/// The topics that have passed a check of the options of jobs, each with its time.
 #[derive(Default)]
-pub(crate) struct CheckedTopics(Mutex<BTreeMap<String, (JobNeeds, Instant)>>);
+pub(crate) struct CheckedTopics(Mutex<BTreeMap<String, Instant>>);
 
 pub(crate) async fn add(call: Call) -> Result<AddedJobs> {
     let Parameters { group } = serde_urlencoded::from_str(call.query_string())
@@ -125,7 +125,9 @@ pub(crate) async fn add(call: Call) -> Result<AddedJobs> {
 /// Adds those of `jobs` whose ids are not taken, and returns the places of all.
 pub(crate) async fn send(call: &Call, queue: &QueueName, jobs: Vec<NewJob>) -> Result<Vec<PlacedJob>> {
     let topic = &queue.topic;
-    check_needs(call, topic, jobs.iter().map(NewJob::needs).max().unwrap_or_default()).await?;
+    if jobs.iter().any(NewJob::has_options) {
+        check_headers(call, topic).await?;
+    }
 
     let now = call.console.now();
     let send = |jobs: Vec<NewJob>| async move {
@@ -155,18 +157,17 @@ fn parse(body: &[u8]) -> Result<Vec<NewJob>> {
 }
 
 /// A topic that ignored a delay would deliver its job at once. Asking for each request would take a round trip more.
-async fn check_needs(call: &Call, topic: &str, needs: JobNeeds) -> Result<()> {
+async fn check_headers(call: &Call, topic: &str) -> Result<()> {
     let checked = &call.session().checked_topics.0;
     let now = timer::now();
     let is_recent = |at: Instant| now < at + CHECK_AGE_MAX;
-    let has_passed = checked.lock().get(topic).is_some_and(|(passed, at)| *passed >= needs && is_recent(*at));
-    if has_passed || needs == JobNeeds::Nothing {
+    if checked.lock().get(topic).copied().is_some_and(is_recent) {
         return Ok(());
     }
-    call.views().check_job_needs(topic, needs).await?;
+    call.views().check_job_headers(topic).await?;
     let mut checked = checked.lock();
-    checked.retain(|_, (_, at)| is_recent(*at));
-    checked.insert(topic.to_owned(), (needs, now));
+    checked.retain(|_, at| is_recent(*at));
+    checked.insert(topic.to_owned(), now);
     Ok(())
 }
 

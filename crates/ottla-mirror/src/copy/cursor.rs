@@ -254,7 +254,7 @@ impl Cursor {
     /// The source has deleted the records from `position` to `log_start`. Like a follower, the copy drops its own and goes on
     /// there, unless it is meant to keep what the source deletes.
     pub(super) fn on_overtaken(&mut self, position: Offset, log_start: Offset, image: &Image) {
-        if self.keeps_records || image.is_deletion_paused() || image.may_have_version_0_4() {
+        if self.keeps_records || image.is_deletion_paused() {
             return self.fail(CopyFailure::Overtaken { position, log_start });
         }
 

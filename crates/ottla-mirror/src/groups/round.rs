@@ -101,7 +101,7 @@ impl<'a> Round<'a> {
         let (logs, loss) = self.logs(&local, partitions, &topic_ids).await;
 
         let has_queues = source.groups.values().any(|group| group.listing.kind == Kind::Share);
-        let copies_queues = has_queues && state::is_copied(self.context, &self.source).await?;
+        let copies_queues = has_queues && state::is_copied(&self.source).await?;
         let mut pass = Pass {
             context: self.context,
             logs,

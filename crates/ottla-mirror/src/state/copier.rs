@@ -88,7 +88,7 @@ impl Copier {
     ) -> Result<Outcome, Problem> {
         let mut outcome = Outcome::default();
         let source = context.sources.admin(&mirror.spec.source)?;
-        if topics.is_empty() || !source::is_copied(context, &source).await? {
+        if topics.is_empty() || !source::is_copied(&source).await? {
             return Ok(outcome);
         }
 

@@ -10,15 +10,14 @@ use ottla_base::{CollectMap as _, LeaderEpoch};
 use ottla_broker::state_copy::{ExportRequest, Exported, exports_of};
 use ottla_protocol::messages::{BrokerId, ShareAcknowledgeRequest};
 
-use crate::context::Context;
 use crate::queries::{self, LogEnd, Target};
 use crate::{problem, topics};
 
 const VERSIONS: RangeInclusive<i16> = 1..=2;
 
-/// True if `source` exports its state, and this cluster can import it.
-pub(crate) async fn is_copied(context: &Context, source: &Admin) -> Result<bool, Problem> {
-    if context.cluster.image().may_have_version_0_4() || !topics::is_ottla(source).await? {
+/// True if `source` exports its state.
+pub(crate) async fn is_copied(source: &Admin) -> Result<bool, Problem> {
+    if !topics::is_ottla(source).await? {
         return Ok(false);
     }
     match source.client().call_any(VERSIONS, &ExportRequest::for_versions(std::iter::empty())).await {

@@ -50,12 +50,6 @@ pub(crate) async fn create(context: &Arc<Context>, name: String, spec: MirrorSpe
 /// Changes the options of a mirror. It needs no source, whose overload may be the reason.
 pub(crate) async fn alter(context: &Context, name: &str, alteration: Alteration) -> Result<Reply, CallError> {
     let mirror = context.mirror(name)?;
-    if context.cluster.image().may_have_version_0_4() {
-        return Err(
-            MirrorError::Invalid("a mirror can be altered only after `ottla cluster upgrade`".to_owned()).into()
-        );
-    }
-
     let spec = alteration.applied_to(mirror.spec.clone());
     Matcher::new(&spec.topics)?;
     Matcher::new(&spec.groups)?;

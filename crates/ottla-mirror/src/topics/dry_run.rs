@@ -51,7 +51,7 @@ pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec)
     };
     let spec = &request.spec;
     let names = BTreeSet::from_iter(source_topics.topics().map(|topic| topic.name.to_string()));
-    let copies_state = state::is_copied(context, &source).await.map_err(CallError::Source)?;
+    let copies_state = state::is_copied(&source).await.map_err(CallError::Source)?;
     let (topics, groups, acls, subjects) = tokio::join!(
         biased;
         plan_topics(context, &source, spec, &source_topics, copies_state, &mut plan),

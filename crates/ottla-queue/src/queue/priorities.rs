@@ -143,7 +143,7 @@ impl Queue {
 
     /// An ordered queue ignores priorities.
     fn obeys_priorities(&self) -> bool {
-        self.policy.obeys_priorities && !self.policy.orders_by_key
+        !self.policy.orders_by_key
     }
 
     /// Returns true if a record below `end` may go before all priorities.

@@ -80,16 +80,14 @@ fn jobs_that_always_come_back_starve_no_others() {
 }
 
 #[test]
-fn nothing_new_is_stored_for_a_plain_group_or_while_older_nodes_may_load_it() {
-    for (policy, text) in [(POLICY, None), (Policy { history_bytes_max: 0, ..QUEUE }, Some("text"))] {
-        let mut leader = Leader::new(policy, 1);
-        leader.fetch("a", 1);
-        leader.acknowledge_with(0, Release, text, None);
-        assert!(leader.stored.keys().all(|key| key[0] <= 1));
-        leader.fetch("a", 1);
-        leader.acknowledge_with(0, Accept, text, None);
-        assert_eq!((leader.job(0).state, leader.stored.len()), (JobState::Finished, 1));
-    }
+fn no_history_is_stored_for_a_plain_group() {
+    let mut leader = Leader::new(POLICY, 1);
+    leader.fetch("a", 1);
+    leader.acknowledge_with(0, Release, None, None);
+    assert!(leader.stored.keys().all(|key| key[0] <= 1));
+    leader.fetch("a", 1);
+    leader.acknowledge_with(0, Accept, None, None);
+    assert_eq!((leader.job(0).state, leader.stored.len()), (JobState::Finished, 1));
 }
 
 #[test]
@@ -122,7 +120,7 @@ fn a_cancellation_takes_a_job_from_the_fetch_that_has_reserved_it() {
 
 #[test]
 fn a_cancellation_in_a_later_epoch_than_the_cursors_survives_the_next_load() {
-    let mut leader = Leader::new(Policy { history_bytes_max: 0, ..QUEUE }, 0);
+    let mut leader = Leader::new(POLICY, 0);
     leader.write();
     leader.fail_over();
     leader.log.push(None);

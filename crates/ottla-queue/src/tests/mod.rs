@@ -38,7 +38,6 @@ const POLICY: Policy = Policy {
     has_dead_letters: true,
     letter_topic: Some(LETTERS),
     obeys_headers: true,
-    obeys_priorities: true,
     is_paused: false,
     orders_by_key: false,
     history_bytes_max: 1 << 20,

@@ -58,11 +58,9 @@ fn a_priority_outlasts_a_delay_a_backoff_and_a_failover() {
 }
 
 #[test]
-fn order_by_key_and_older_nodes_outrank_priorities() {
-    for policy in [Policy { orders_by_key: true, ..POLICY }, Policy { obeys_priorities: false, ..POLICY }] {
-        let mut leader = with_priorities(policy, &[9, 0]);
-        assert_eq!([next(&mut leader), next(&mut leader)], [Some(0), Some(1)]);
-    }
+fn order_by_key_outranks_priorities() {
+    let mut leader = with_priorities(Policy { orders_by_key: true, ..POLICY }, &[9, 0]);
+    assert_eq!([next(&mut leader), next(&mut leader)], [Some(0), Some(1)]);
 }
 
 #[test]

@@ -126,7 +126,6 @@ fn refused_and_validated_changes_leave_nothing() {
         (GROUP, SET, "consumer.session.timeout.ms=5", InvalidConfig, "group.consumer.min.session.timeout.ms"),
         (GROUP, SET, "streams.num.standby.replicas=9", InvalidConfig, "group.streams.max.standby.replicas"),
         (GROUP, SET, "share.auto.offset.reset=by_duration:PT", InvalidConfig, "either"),
-        (GROUP, SET, "share.auto.offset.reset=earliest", ErrorCode::UnsupportedVersion, "ottla cluster upgrade"),
         (SUBSCRIPTION, SET, "interval.ms=1", InvalidRequest, "between 100"),
         (SUBSCRIPTION, SET, "match=x", InvalidConfig, "Illegal client matching pattern"),
     ];

@@ -60,7 +60,6 @@ fn a_refused_quota_is_explained() {
     run(async {
         let broker = TestBroker::start(&[]).await;
         for (entity, key, value, expected) in [
-            ("user", "producer_byte_rate", 1.0, "run `ottla cluster upgrade`"),
             ("", "producer_byte_rate", 1.0, "empty client quota entity"),
             ("group=g", "producer_byte_rate", 1.0, "Unhandled"),
             ("user=", "producer_byte_rate", 1.0, "Empty user"),

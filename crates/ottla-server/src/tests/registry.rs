@@ -250,7 +250,7 @@ fn the_first_call_creates_the_topic_which_clients_cannot_create_or_delete() {
 }
 
 #[test]
-fn an_older_cluster_and_an_older_topic_of_the_same_name_get_clear_errors() {
+fn an_older_topic_of_the_same_name_gets_a_clear_error() {
     run(async {
         let story = Story::begin(&[]).await;
         assert_eq!(story.produce().await, ErrorCode::InvalidTopic.code());
@@ -258,10 +258,6 @@ fn an_older_cluster_and_an_older_topic_of_the_same_name_get_clear_errors() {
         assert_eq!(story.produce().await, ErrorCode::None.code(), "the user's topic stays an ordinary one");
         let error = story.call(by_id(1)).await.unwrap_err();
         assert!(error.kind == ErrorKind::NotPermitted && error.message.contains("an older topic"), "{error}");
-
-        story.broker.edit_features(|features| _ = features.remove(ottla_metadata::REGISTRY_FEATURE));
-        let error = story.call(by_id(1)).await.unwrap_err();
-        assert!(error.kind == ErrorKind::NotPermitted && error.message.contains("ottla cluster upgrade"), "{error}");
         assert_eq!(story.log_end_offset(), Offset(1), "the registry has written nothing");
     });
 }

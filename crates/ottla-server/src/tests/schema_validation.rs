@@ -5,20 +5,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use ottla_broker::configs::request::SET;
 use ottla_broker::topics::internal::{QUEUE_STATE, TRANSACTION_STATE};
 use ottla_broker::{StreamClient, wire};
-use ottla_metadata::REGISTRY_FEATURE;
 use ottla_net::timer;
-use ottla_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use ottla_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::PartitionProduceResponse;
-use ottla_protocol::messages::{
-    CreateTopicsRequest, EndTxnRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, ProduceRequest,
-};
+use ottla_protocol::messages::{EndTxnRequest, InitProducerIdRequest, ProduceRequest};
 use ottla_protocol::registry::{Call, Candidate, Config, Definition, Format, Imported, Level, Reply, Stored};
-use ottla_protocol::{ErrorCode, ResourceType};
 use ottla_records::{BatchBuilder, Compression};
 use ottla_replica::{PartitionConfig, PayloadCheck, SchemaValidation};
 use ottla_stream::{Outcome, Parsed, Protocol, parse};
@@ -329,35 +323,5 @@ fn xadd_is_checked_and_a_multi_fails_whole() {
         story.stall_registry().await;
         assert!(story.add(&[SECOND], false).await[0].starts_with("-TRYAGAIN"));
         assert_eq!(story.end(), Offset(1));
-    });
-}
-
-#[test]
-fn validation_cannot_be_switched_on_while_older_nodes_would_ignore_it() {
-    run(async {
-        let broker = TestBroker::start(&[]).await;
-        broker.create_topic("t", 1, &[BrokerId(1)]).await;
-        broker.apply_metadata();
-        let name = wire::text("confluent.value.schema.validation");
-        let codes = async |value| {
-            let config = CreatableTopicConfig::default().with_name(name.clone()).with_value(Some(wire::text(value)));
-            let topic = CreatableTopic::default().with_name(wire::topic_name("new")).with_configs(vec![config]);
-            let topics = vec![topic.with_num_partitions(1).with_replication_factor(1)];
-            let create = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(1000);
-            let config = AlterableConfig::default().with_name(name.clone()).with_value(Some(wire::text(value)));
-            let resource = AlterConfigsResource::default()
-                .with_resource_type(ResourceType::Topic.code())
-                .with_resource_name(wire::text("t"))
-                .with_configs(vec![config.with_config_operation(SET)]);
-            let alter = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-            [
-                broker.call(7, create.with_validate_only(true)).await.topics[0].error_code,
-                broker.call(1, alter.with_validate_only(true)).await.responses[0].error_code,
-            ]
-        };
-        assert_eq!(codes("true").await, [0, 0]);
-        broker.edit_features(|features| features.extend([(REGISTRY_FEATURE.to_owned(), 0)]));
-        assert_eq!(codes("TRUE").await, [ErrorCode::InvalidConfig.code(); 2]);
-        assert_eq!(codes("false").await, [0, 0]);
     });
 }

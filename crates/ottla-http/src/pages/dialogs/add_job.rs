@@ -32,7 +32,9 @@ pub(crate) async fn dialog(call: Call) -> Result<Response> {
 
         let mut next = ("Show the queue", call.links().queue(name, "", &[]));
         if dry_run {
-            call.views().check_job_needs(&name.topic, job.needs()).await?;
+            if job.has_options() {
+                call.views().check_job_headers(&name.topic).await?;
+            }
         } else if let Some(id) = jobs::send(call, name, vec![job]).await?.pop().and_then(|it| it.place.id(&name.topic))
         {
             next = ("Show the job", call.links().job(name, id.partition, id.offset, ""));

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_base::{Lane, Offset, Timestamp};
 use ottla_client::BrokerClient;
-use ottla_metadata::{CopyEvent, CopyFailure, CopyStart, Image};
+use ottla_metadata::{CopyEvent, CopyFailure, CopyStart};
 use ottla_net::offload;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::ErrorCode;
@@ -235,17 +235,16 @@ impl Fetcher {
 
     /// Stores new epochs and producer resets of the source in the metadata, and drops the records of those that are not there afterwards.
     async fn store_news(&mut self, all: &mut Vec<Fetched>) {
-        let image = self.link.context.cluster.image();
         let mut reports = Vec::new();
         for fetched in &*all {
             let cursor = &self.cursors[fetched.cursor];
-            let events = fetched.news(cursor, &image).into_iter().chain(tombstones::due_report(cursor));
+            let events = fetched.news(cursor).into_iter().chain(tombstones::due_report(cursor));
             reports.extend(events.map(|event| cursor.report(event)));
         }
         self.report(reports).await;
         all.retain(|fetched| {
             let cursor = &mut self.cursors[fetched.cursor];
-            if !fetched.news(cursor, &image).is_empty() {
+            if !fetched.news(cursor).is_empty() {
                 cursor.retry(Some(Problem::new(ProblemKind::Other, "the controller of this cluster does not respond")));
             }
             matches!(cursor.step, Step::Copy(_))
@@ -295,15 +294,12 @@ impl Fetcher {
 
 impl Fetched {
     /// The reports that must be stored before the records are appended.
-    fn news(&self, cursor: &Cursor, image: &Image) -> Vec<CopyEvent> {
+    fn news(&self, cursor: &Cursor) -> Vec<CopyEvent> {
         let mut news = Vec::from_iter(self.new_epoch(cursor));
-        if !image.may_have_version_0_4() {
-            let resets =
-                headers(&self.records).filter(EndTxnMarker::is_producer_reset).map(|header| header.base_offset);
-            news.extend(resets.filter(|offset| cursor.stored.is_new_reset(*offset)).map(CopyEvent::SawReset));
-            if self.scan.is_some() && cursor.seam > cursor.stored.seam {
-                news.extend(cursor.seam.map(CopyEvent::SawSeam));
-            }
+        let resets = headers(&self.records).filter(EndTxnMarker::is_producer_reset).map(|header| header.base_offset);
+        news.extend(resets.filter(|offset| cursor.stored.is_new_reset(*offset)).map(CopyEvent::SawReset));
+        if self.scan.is_some() && cursor.seam > cursor.stored.seam {
+            news.extend(cursor.seam.map(CopyEvent::SawSeam));
         }
         news
     }

@@ -102,7 +102,7 @@ fn check_endpoint_type(endpoint_type: i8) -> Result<(), Failure> {
 
 /// Adds the state of balancing, and the reasons why retention waits.
 fn add_status(mut response: DescribeClusterResponse, broker: &Broker, image: &Image) -> DescribeClusterResponse {
-    if let Some(status) = balancing_status(broker, image) {
+    if let Some(status) = balancing_status(broker) {
         response.unknown_tagged_fields.insert(tags::BALANCING, status.into());
     }
     if let Some(note) = paused_deletion_note(image, broker.own_clock().wall()) {
@@ -115,10 +115,9 @@ fn add_status(mut response: DescribeClusterResponse, broker: &Broker, image: &Im
 }
 
 /// `None` while automatic balancing is off.
-fn balancing_status(broker: &Broker, image: &Image) -> Option<String> {
+fn balancing_status(broker: &Broker) -> Option<String> {
     let settings = &broker.config.live().get().replication;
-    let idle = if image.may_have_version_0_4() { "begins after `ottla cluster upgrade`" } else { "" };
-    settings.auto_balance_status.clone().or_else(|| settings.auto_balance_enable.then(|| idle.to_owned()))
+    settings.auto_balance_status.clone().or_else(|| settings.auto_balance_enable.then(String::new))
 }
 
 #[cfg(test)]

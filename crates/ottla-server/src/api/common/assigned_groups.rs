@@ -9,17 +9,13 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{GroupId, TopicName};
 use ottla_security::acl::{Resource, Rights};
 
-/// Checks that the cluster has groups of `protocol`. It has none while it may have nodes that cannot load their records, which is until
-/// `feature` has a level. `hint` explains that case.
-pub(crate) fn check_protocol(broker: &Broker, protocol: &str, feature: &str, hint: &str) -> Result<(), Failure> {
-    let reason = if broker.image().feature_level(feature) < 1 {
-        hint
-    } else if !broker.settings().groups.group_coordinator_rebalance_protocols.iter().any(|it| it == protocol) {
-        "group.coordinator.rebalance.protocols lacks it"
-    } else {
+/// Checks that the broker serves groups of `protocol`.
+pub(crate) fn check_protocol(broker: &Broker, protocol: &str) -> Result<(), Failure> {
+    if broker.settings().groups.group_coordinator_rebalance_protocols.iter().any(|it| it == protocol) {
         return Ok(());
-    };
-    Err(Failure::new(ErrorCode::UnsupportedVersion, format!("the {protocol} protocol is disabled: {reason}")))
+    }
+    let message = format!("the {protocol} protocol is disabled: group.coordinator.rebalance.protocols lacks it");
+    Err(Failure::new(ErrorCode::UnsupportedVersion, message))
 }
 
 /// Errors: TOPIC_AUTHORIZATION_FAILED if a heartbeat subscribes to a topic that the client may not describe.

@@ -54,7 +54,7 @@ fn handle(
         let decided = if decision.alterations.is_empty() {
             Ok(Vec::new())
         } else {
-            broker.controller.decide_at_level_3(decision).await
+            broker.controller.decide_with_default_timeout(decision).await
         };
         broker.quotas.catch_up();
 

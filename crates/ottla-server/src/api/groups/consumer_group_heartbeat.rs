@@ -10,7 +10,7 @@ use ottla_broker::error::Failure;
 use ottla_broker::groups::compile_expression;
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::{ConsumerHeartbeat, ConsumerReply, Partitions, by_topic};
-use ottla_metadata::{AclOperation, GROUP_FEATURE};
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::consumer_group_heartbeat_request::TopicPartitions as OwnedPartitions;
 use ottla_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
@@ -64,7 +64,7 @@ pub(crate) fn may_describe(broker: &Broker, rights: &Rights) -> impl Fn(&str) ->
 }
 
 pub(super) fn check_served(broker: &Broker) -> Result<(), Failure> {
-    check_protocol(broker, "consumer", GROUP_FEATURE, "the feature group.version is not at level 1")
+    check_protocol(broker, "consumer")
 }
 
 fn check_subscription(call: &Call<'_>, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Failure> {

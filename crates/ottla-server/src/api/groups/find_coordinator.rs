@@ -16,7 +16,7 @@ use ottla_base::PartitionIndex;
 use ottla_broker::cluster::endpoints::EndpointResolver;
 use ottla_broker::coordinators::{Coordinator as Kind, Shards, create_topic, partition_of};
 use ottla_broker::error::Failure;
-use ottla_broker::{Broker, Coordinators, transactions, wire};
+use ottla_broker::{Broker, Coordinators, wire};
 use ottla_metadata::{AclOperation, Image};
 use ottla_net::timer;
 use ottla_net::transport::Endpoint;
@@ -61,16 +61,13 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FindCoordinatorRequest)
         MANY_KEYS_FROM.. => request.coordinator_keys.iter().map(ToString::to_string).collect(),
         _ => vec![request.key.to_string()],
     };
-    let failure = match (request.key_type, transactions::check_enabled(&broker.image())) {
-        (GROUP, _) => return look_up(broker, &call, keys, |key| Resource::group(key), |all| &all.groups),
-        (TRANSACTION, Ok(())) => {
+    let failure = match request.key_type {
+        GROUP => return look_up(broker, &call, keys, |key| Resource::group(key), |all| &all.groups),
+        TRANSACTION => {
             return look_up(broker, &call, keys, |key| Resource::transactional_id(key), |all| &all.transactions);
         }
-        (TRANSACTION, Err(failure)) => failure,
-        (SHARE, _) => {
-            Failure::new(ErrorCode::InvalidRequest, "there are no share coordinators: look up the group's id")
-        }
-        (other, _) => Failure::new(ErrorCode::InvalidRequest, format!("unknown coordinator key type {other}")),
+        SHARE => Failure::new(ErrorCode::InvalidRequest, "there are no share coordinators: look up the group's id"),
+        other => Failure::new(ErrorCode::InvalidRequest, format!("unknown coordinator key type {other}")),
     };
     Outcome::Done(response(version, keys.into_iter().map(|key| (key, Err(failure.clone()))).collect()))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_base::{CollectMap as _, Offset, PartitionIndex, TopicId, Uuid};
 use ottla_broker::error::Failure;
 use ottla_broker::queues::{PartitionAcks, check_group};
-use ottla_broker::{Broker, wire};
+use ottla_broker::wire;
 use ottla_coordinator::PartitionId;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -23,24 +23,19 @@ pub(super) type AckBatch<'a> = (i64, i64, &'a [i8], AckNote);
 
 /// Checks the group and the member that a request names, and returns them.
 pub(super) fn member_of<'a>(
-    broker: &Broker,
     rights: &Rights,
     group_id: Option<&'a GroupId>,
     member_id: Option<&'a StrBytes>,
 ) -> Result<(&'a str, &'a str), Failure> {
-    let group_id = group_of(broker, rights, group_id)?;
+    let group_id = group_of(rights, group_id)?;
     let member_id =
         member_id.filter(|id| (1..=MEMBER_ID_BYTES_MAX).contains(&id.len()) && !id.starts_with(HOLDER_PREFIX));
     Ok((group_id, member_id.ok_or_else(|| invalid("Invalid member id in the request."))?))
 }
 
 /// Checks the group that a request names, and returns it.
-pub(super) fn group_of<'a>(
-    broker: &Broker,
-    rights: &Rights,
-    group_id: Option<&'a GroupId>,
-) -> Result<&'a str, Failure> {
-    check_group(&broker.image(), group_id.map_or("", |id| id.as_str()))?;
+pub(super) fn group_of<'a>(rights: &Rights, group_id: Option<&'a GroupId>) -> Result<&'a str, Failure> {
+    check_group(group_id.map_or("", |id| id.as_str()))?;
     let group_id = group_id.filter(|id| !id.is_empty()).ok_or_else(|| invalid("Invalid group id in the request."))?;
     rights.check(AclOperation::Read, Resource::group(group_id)).map_err(Failure::unauthorized)?;
     Ok(group_id)

@@ -66,7 +66,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareAcknowledgeRequest
 }
 
 fn serve_member(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowledgeRequest) -> Served {
-    let member = member_of(broker, &call.rights, request.group_id.as_ref(), request.member_id.as_ref())?;
+    let member = member_of(&call.rights, request.group_id.as_ref(), request.member_id.as_ref())?;
     let session = broker.queues.continue_session(member, request.share_session_epoch)?;
     let batches = request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| {

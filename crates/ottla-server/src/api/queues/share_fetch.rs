@@ -186,7 +186,7 @@ fn open(
     call: &Call<'_>,
     request: &ShareFetchRequest,
 ) -> Result<(Arc<ShareSession>, FetchTerms), Failure> {
-    let member = member_of(broker, &call.rights, request.group_id.as_ref(), request.member_id.as_ref())?;
+    let member = member_of(&call.rights, request.group_id.as_ref(), request.member_id.as_ref())?;
     let limits = [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records];
     if request.is_renew_ack && limits != [0; 4] {
         let message = "If IsRenewAck is true, MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be zero.";

@@ -23,7 +23,7 @@ pub(super) fn handle(
     request: &ShareFetchRequest,
     worker_call: WorkerCall,
 ) -> Result<Outcome<ShareFetchResponse>, Failure> {
-    let group_id = group_of(broker, &call.rights, request.group_id.as_ref())?;
+    let group_id = group_of(&call.rights, request.group_id.as_ref())?;
     let partitions = BTreeSet::from_iter(partitions_of(request).map(|(id, _)| id));
     let name_bytes = worker_call.worker.as_ref().map_or(0, String::len);
     if worker_call.verdicts.len() > VERDICTS_MAX || name_bytes > NAME_BYTES_MAX || partitions.len() > PARTITIONS_MAX {

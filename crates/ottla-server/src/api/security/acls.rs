@@ -26,7 +26,7 @@ pub(crate) async fn change_acls<T>(
     broker: &Broker,
     request: impl RequestType<Response = Result<T, Error>>,
 ) -> Result<T, Failure> {
-    Ok(broker.controller.decide_at_level_3(request).await??)
+    Ok(broker.controller.decide_with_default_timeout(request).await??)
 }
 
 /// The name of the mirror that is the client of `connection`, if one is.

@@ -49,7 +49,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Res
         let decided = if decision.changes.is_empty() {
             Ok(Vec::new())
         } else {
-            broker.controller.decide_at_level_3(decision).await
+            broker.controller.decide_with_default_timeout(decision).await
         };
         let results = outcomes(changes, decided).zip(attempts).map(|((user, outcome), attempt)| {
             attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));

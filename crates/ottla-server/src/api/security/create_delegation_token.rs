@@ -112,7 +112,7 @@ async fn store(broker: &Broker, mut token: DelegationToken, hmac: Vec<u8>) -> Re
     let entropy = broker.coordinators.entropy().clone();
     let derive = move || token_credentials(&hmac, &*entropy);
     token.credentials = offload(&**broker.workers(), Lane::Authentication, derive).await;
-    Ok(broker.controller.decide_at_level_3(Decision { token: Box::new(token) }).await??)
+    Ok(broker.controller.decide_with_default_timeout(Decision { token: Box::new(token) }).await??)
 }
 
 fn refusal(response: Response, code: ErrorCode) -> Response {

@@ -62,8 +62,11 @@ pub(crate) fn set_expiry(
     let broker = broker.clone();
     let decided = async move {
         let (request, attempt) = admitted?;
-        let outcome =
-            broker.controller.decide_at_level_3(request).await.and_then(|decided| decided.map_err(Failure::from));
+        let outcome = broker
+            .controller
+            .decide_with_default_timeout(request)
+            .await
+            .and_then(|decided| decided.map_err(Failure::from));
         if let Err(Failure { code: code @ ErrorCode::DelegationTokenOwnerMismatch, .. }) = &outcome {
             broker.authorization.audit().refused(&actor, Refusal::TokenRefused { error: code.name() });
         }

@@ -55,7 +55,7 @@ fn handle(
     call: Call<'_>,
     request: AlterShareGroupOffsetsRequest,
 ) -> Outcome<AlterShareGroupOffsetsResponse> {
-    if let Err(failure) = check_group(&broker.image(), &request.group_id) {
+    if let Err(failure) = check_group(&request.group_id) {
         return Outcome::Done(refusal(failure));
     }
     let only_missing = request.unknown_tagged_fields.contains_key(&tags::ONLY_MISSING_OFFSETS);

@@ -39,7 +39,7 @@ fn handle(
     call: Call<'_>,
     request: DeleteShareGroupOffsetsRequest,
 ) -> Outcome<DeleteShareGroupOffsetsResponse> {
-    if let Err(failure) = check_group(&broker.image(), &request.group_id) {
+    if let Err(failure) = check_group(&request.group_id) {
         return Outcome::Done(refusal(failure));
     }
     let (group_id, image) = (request.group_id.to_string(), broker.image());

@@ -69,7 +69,7 @@ async fn describe(broker: &Arc<Broker>, rights: &Rights, requested: RequestedGro
 /// The topics of the response, without offsets.
 async fn topics(broker: &Broker, rights: &Rights, requested: &RequestedGroup) -> Result<Vec<Topic>, Failure> {
     let group_id = requested.group_id.as_str();
-    check_group(&broker.image(), group_id)?;
+    check_group(group_id)?;
     rights.check(AclOperation::Describe, Resource::group(group_id))?;
     let Some(named) = &requested.topics else {
         let known = broker.query_group(group_id, |shard, _| shard.queue_topics(group_id)).acknowledged().await?;

@@ -32,9 +32,8 @@ fn handle(
     request: ShareGroupDescribeRequest,
 ) -> Outcome<ShareGroupDescribeResponse> {
     let (rights, with_operations) = (call.rights, request.include_authorized_operations);
-    let image = broker.image();
     let query = |group_id: &str| broker.query_group(group_id, |shard, _| shard.describe_share_group(group_id));
-    let (group_ids, queries) = query_each(&request.group_ids, &rights, |group_id| check_group(&image, group_id), query);
+    let (group_ids, queries) = query_each(&request.group_ids, &rights, check_group, query);
     respond_to_all(queries, move |replies| {
         let groups = group_ids.into_iter().zip(replies).map(|(group_id, reply)| {
             let group = match result_of("share", &group_id, reply).and_then(|group| described(group, &rights)) {

@@ -36,7 +36,7 @@ fn handle(
     call: Call<'_>,
     request: ShareGroupHeartbeatRequest,
 ) -> Outcome<ShareGroupHeartbeatResponse> {
-    let served = check_group(&broker.image(), &request.group_id);
+    let served = check_group(&request.group_id);
     let topics = request.subscribed_topic_names.as_deref();
     if let Err(failure) = served.and_then(|()| check_subscribed(&call.rights, topics)) {
         return Outcome::Done(refusal(failure));

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::{Endpoints, Error, Role, StatusCode, StreamsReply, StreamsStatus, Tasks, by_subtopology};
-use ottla_metadata::{AclOperation, STREAMS_FEATURE};
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::streams_group_heartbeat_response::{
     Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition,
@@ -71,7 +71,7 @@ fn handle(
 }
 
 pub(super) fn check_served(broker: &Broker) -> Result<(), Failure> {
-    check_protocol(broker, "streams", STREAMS_FEATURE, "run `ottla cluster upgrade`")
+    check_protocol(broker, "streams")
 }
 
 fn other_type(group_id: &str) -> Failure {

@@ -67,9 +67,6 @@ fn current_producer(request: &InitProducerIdRequest) -> Result<Option<Producer>,
 }
 
 async fn init_transactional(broker: &Broker, id: &str, init: InitProducer) -> Result<Producer, ErrorCode> {
-    if !id.is_empty() {
-        transactions::check_enabled(&broker.image()).map_err(|failure| failure.code)?;
-    }
     transactions::run(&broker.transactions, id, HOLD_MAX, |shard, id, new_id, now| {
         shard.init_producer(id, init, new_id, now)
     })

@@ -19,9 +19,8 @@ use anyhow::anyhow;
 use ottla_admin::queues::{self, QueueName};
 use ottla_admin::records::ReadLimits;
 use ottla_admin::text::span;
-use ottla_admin::{Admin, Error, Rejection};
+use ottla_admin::{Admin, Error};
 use ottla_base::{ThreadWorkers, Timestamp};
-use ottla_protocol::ErrorCode;
 
 use crate::cli::terminal::output::note;
 
@@ -138,12 +137,8 @@ fn advise(error: Error, name: &QueueName) -> anyhow::Error {
         }
         Error::Queue(queues::Error::NoDeadLetterTopic(_)) => anyhow!("{error}: {create} gives it one"),
         Error::Queue(queues::Error::NotShareGroup(_)) => anyhow!("{error}: name another with --group"),
-        Error::Queue(queues::Error::NeedsUpgrade) => anyhow!("{error}: run `ottla cluster upgrade`"),
         Error::Queue(queues::Error::UnknownDeadJob { .. }) => {
             anyhow!("{error}; see `ottla queue describe {} --dead`", arguments(name))
-        }
-        _ if error.rejection().and_then(Rejection::code) == Some(ErrorCode::UnsupportedVersion) => {
-            anyhow!("this cluster has not switched share groups on: run `ottla cluster upgrade`")
         }
         _ => error.into(),
     }

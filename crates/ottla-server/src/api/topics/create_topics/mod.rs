@@ -12,7 +12,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, CollectMap as _, PartitionIndex, TopicName};
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::CLUSTER_METADATA;
-use ottla_broker::{Broker, validation, wire};
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{
     AclOperation, CreateTopics as CreateTopicsDecision, CreatedTopic, Error, Image, NewTopic, REGISTRY_TOPIC,
 };
@@ -100,7 +100,6 @@ pub(crate) fn new_topic(
     }
     let configs = configs(topic)?;
     TopicSettings::resolve(layers, &configs)?;
-    validation::check_configs(image, |name| configs.get(name))?;
     let assignments = topic.assignments.iter().map(|assignment| {
         let replicas = assignment.broker_ids.iter().map(|id| BrokerId(id.0)).collect();
         (PartitionIndex(assignment.partition_index), replicas)

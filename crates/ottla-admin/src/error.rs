@@ -79,7 +79,7 @@ pub enum Error {
     #[error(transparent)]
     Mirror(#[from] mirrors::CallError),
     /// The broker does not know calls about mirrors.
-    #[error("this cluster has no mirrors: it runs Apache Kafka, or an older version of Ottla")]
+    #[error("this cluster has no mirrors: it runs Apache Kafka")]
     MirrorsUnsupported,
     /// A promotion or a failover has begun, but the brokers could not be asked for its outcome.
     #[error("the promotion has begun and goes on by itself, but its state cannot be read")]

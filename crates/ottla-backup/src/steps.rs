@@ -77,7 +77,7 @@ async fn store_failure(context: &Arc<Context>) -> Error {
         timer::sleep(FAILURE_INTERVAL).await;
         let broker_ids = Vec::from_iter(context.image().brokers.unfenced().map(|broker| broker.broker_id));
         for broker_id in broker_ids {
-            // A broker of an earlier release does not know the step, and gives up by itself.
+            // The round itself notices a broker that does not respond.
             if let Ok(Some(error)) = take::<Option<String>>(context, broker_id, Step::StoreFailure).await {
                 return Error::Store(format!("broker {broker_id} is still retrying: {error}"));
             }

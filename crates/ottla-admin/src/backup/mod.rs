@@ -116,5 +116,5 @@ fn without_reply(error_code: i16) -> CallError {
     if error_code == ErrorCode::CoordinatorNotAvailable.code() {
         return CallError::Unavailable("the broker is starting or shutting down".to_owned());
     }
-    CallError::Failed("this cluster has no backup: it runs Apache Kafka, or an older version of Ottla".to_owned())
+    CallError::Failed("this cluster has no backup: it runs Apache Kafka".to_owned())
 }

@@ -173,8 +173,7 @@ impl Admin {
             let Range { start, end } = it.untracked();
             actions.extend([start, end].map(|from| (*partition, QueueAction::CountMarkers(Offset(from)))));
         }
-        // Brokers before 0.5 reject the command.
-        let replies = self.try_listed_commands(&letters.group, &letters.topic, &actions).await.unwrap_or_default();
+        let replies = self.try_listed_commands(&letters.group, &letters.topic, &actions).await?;
         let markers = replies.chunks(2).map(|replies| match replies {
             [Some(QueueReply::Markers(from_start)), Some(QueueReply::Markers(from_end))] => {
                 from_start.saturating_sub(*from_end)

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::dead::about;
 use super::describe::PARALLEL;
-use super::settings::{self, SAFEGUARDS, TOPIC_FLAGS};
+use super::settings::{self, TOPIC_FLAGS};
 use super::{QueueName, QueueSettings};
 use crate::configs::{Config, Operation, Resource, Source};
 use crate::groups::GroupListing;
@@ -187,14 +187,8 @@ impl Admin {
         let actions =
             Vec::from_iter(topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::ListGroups)));
 
-        let outcomes = self.repeat_commands("", &topic, &actions, self.timeout()).await;
-        // Brokers before 0.5 do not know the command.
-        if outcomes.iter().any(|outcome| matches!(outcome, Err(Error::NotOttla))) {
-            return Ok(BTreeSet::new());
-        }
-
         let mut groups = BTreeSet::new();
-        for outcome in outcomes {
+        for outcome in self.repeat_commands("", &topic, &actions, self.timeout()).await {
             if let QueueReply::Groups(found) = outcome.map_err(about(&topic.name))? {
                 groups.extend(found);
             }
@@ -288,9 +282,7 @@ impl Admin {
     async fn delete_group_configs(&self, group: &str) -> Result<()> {
         let group = Resource::Group(group.to_owned());
         let own = self.describe_configs(&group).await?.into_iter().filter(|config| config.source == Source::Group);
-        // An older broker does not list the safeguards, but deletes them.
-        let names = BTreeSet::from_iter(own.map(|config| config.name).chain(SAFEGUARDS.map(str::to_owned)));
-        let operations = Vec::from_iter(names.into_iter().map(|name| (name, Operation::Delete)));
+        let operations = Vec::from_iter(own.map(|config| (config.name, Operation::Delete)));
         self.alter_configs(&group, &operations, false).await
     }
 }

@@ -173,7 +173,6 @@ pub(super) fn unavailable(cause: &str) -> Error {
 }
 
 fn no_registry() -> Error {
-    let message =
-        "The broker has no schema registry: it runs Apache Kafka, or a version of Ottla that needs an upgrade";
+    let message = "The broker has no schema registry: it runs Apache Kafka";
     Error::new(ErrorKind::NotPermitted, message)
 }

@@ -101,7 +101,7 @@ pub enum Error {
     #[error("{0} can only be adopted by its path, as a new topic")]
     NeedsNewTopic(String),
     /// Registered brokers did not respond.
-    #[error("brokers that may have a longer copy are down, or too old for adoptions: {}", list(.0))]
+    #[error("brokers that may have a longer copy are down: {}", list(.0))]
     Unresponsive(Vec<i32>),
     /// The strays come from several topics of one name.
     #[error("several topics of this name are set aside, with the ids {}", first_few(.0))]

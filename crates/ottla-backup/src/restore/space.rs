@@ -71,7 +71,7 @@ pub(super) async fn check_fit(context: &Arc<Context>, root: &Root, restore: &Res
                 let of_broker = disks.iter().filter_map(|disk| misfit(disk, demand, has_producers));
                 misfits.extend(of_broker.map(|misfit| format!("on broker {broker_id}, {misfit}")));
             }
-            // An older version does not know the step, and must not prevent a restore.
+            // A broker or a disk that does not respond must not prevent a restore.
             Err(error) => warnings.push(format!(
                 "broker {broker_id} gets {}, and its free space is unknown ({error})",
                 size(demand.values().sum())

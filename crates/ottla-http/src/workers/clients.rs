@@ -35,7 +35,7 @@ pub(super) fn of(call: &Call, queues: &Queues) -> Arc<JobClient> {
     let is_full = clients.len() >= CLIENTS_MAX;
     clients.retain(|_, (client, used_at)| Arc::strong_count(client) > 1 || (!is_full && now < *used_at + IDLE_MAX));
     let workers = call.console.seams.workers.clone();
-    let client = Arc::new(JobClient::new(call.changes().client(), workers, call.principal(), &queues.0, &queues.1));
+    let client = Arc::new(JobClient::new(call.changes().client(), workers, &queues.0, &queues.1));
     clients.insert(queues.clone(), (client.clone(), now));
     client
 }

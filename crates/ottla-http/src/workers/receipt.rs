@@ -23,14 +23,6 @@ pub(super) struct Receipt {
 }
 
 impl Receipt {
-    /// The node whose consumer holds the job, if `text` is the receipt of a release before 0.5.
-    pub(super) fn issuer_of_older(text: &str) -> Option<i32> {
-        let [node_id, take, partition, offset] = Vec::from_iter(text.splitn(5, '-')).try_into().ok()?;
-        let is_older = u64::from_str_radix(take, 16).is_ok()
-            && [partition, offset].iter().all(|it: &&str| it.parse::<u64>().is_ok());
-        str::parse(node_id).ok().filter(|_| is_older)
-    }
-
     fn parse(text: &str) -> Option<Receipt> {
         let [node_id, take, partition, offset, attempt, user_hash, queue]: [&str; 7] =
             Vec::from_iter(text.splitn(7, '-')).try_into().ok()?;
@@ -94,11 +86,9 @@ mod tests {
             let receipt =
                 Receipt { node_id: 2, user_hash: 5, topic: "mail".to_owned(), group: group.to_owned(), delivery };
             assert_eq!(receipt.to_string().parse::<Receipt>().unwrap(), receipt);
-            assert_eq!(Receipt::issuer_of_older(&receipt.to_string()), None);
         }
         for wrong in ["", "null", "1-a-0", "1-a-0-7", "1-a-0-7-1-5-", "1-a-0--7-1-5-AAAAAAAAAAAAAAAAAAAAAAAA"] {
             assert_eq!(wrong.parse::<Receipt>().unwrap_err().status, 400, "{wrong}");
         }
-        assert_eq!(["2-a-0-7", "2-x-0-7", "null"].map(Receipt::issuer_of_older), [Some(2), None, None]);
     }
 }

@@ -165,9 +165,6 @@ async fn acknowledge(call: &Call, entry: Entry) -> Result<(Acknowledged, Lock)> 
 impl Entry {
     /// Errors: the fields do not fit the verdict, or the receipt is not one of the user of `call`.
     pub(super) fn checked(self, call: &Call) -> Result<Acknowledgement> {
-        if let Some(issuer) = Receipt::issuer_of_older(&self.receipt) {
-            return Err(older_receipt(issuer, call.console.options.node_id));
-        }
         let Receipt { user_hash: user, topic, group, delivery, .. } = self.receipt.parse()?;
         if user != user_hash(call.principal()) {
             return Err(Error::forbidden("the receipt belongs to another user"));
@@ -221,20 +218,6 @@ pub(super) fn lock_of(call: &Call, outcome: Result<Duration, Rejection>) -> Resu
             ottla_admin::Error::from(rejection).into()
         }
     })
-}
-
-/// While a cluster is upgraded, an older node still holds the jobs of its receipts itself.
-fn older_receipt(issuer: i32, own: i32) -> Error {
-    if issuer == own {
-        return Error::new(
-            StatusCode::CONFLICT,
-            "the receipt is no longer valid: this node has issued it before its upgrade",
-        );
-    }
-    let message = format_args!(
-        "this is node {own}: send the request to node {issuer}, whose older release has issued the receipt"
-    );
-    Error::new(StatusCode::MISDIRECTED_REQUEST, message)
 }
 
 #[cfg(test)]

@@ -138,8 +138,7 @@ impl Attach {
     fn run(&self) -> anyhow::Result<()> {
         if self.take_over {
             self.target.connect.run(async |admin| {
-                // Brokers of an earlier release do not know this call. The takeover itself reports any other failure.
-                let warnings = admin.plan_takeover().await.unwrap_or_default();
+                let warnings = admin.plan_takeover().await?;
                 warnings.iter().try_for_each(|warning| warn_and_ask(warning, self.yes))
             })?;
         }

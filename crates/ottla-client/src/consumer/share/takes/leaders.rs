@@ -16,7 +16,7 @@ use tokio::sync::Mutex as AsyncMutex;
 
 use super::super::PartitionId;
 use super::super::session::{Fetch, by_topic};
-use super::{PATIENCE, older};
+use super::PATIENCE;
 use crate::{BrokerClient, ClusterClient, Error, Rejection, Result, Topics, group_id};
 
 const VERSIONS: RangeInclusive<i16> = 2..=2;
@@ -26,7 +26,6 @@ pub(super) const ROUTES_AGE_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Leaders {
     pub(super) cluster: ClusterClient,
-    pub(super) user_hash: u64,
     pub(super) group: String,
     pub(super) topics: Vec<String>,
     /// The routes, and the time until which they are used.
@@ -53,10 +52,9 @@ struct Connection {
 }
 
 impl Leaders {
-    pub(super) fn new(cluster: ClusterClient, user_hash: u64, group: &str, topics: &[String]) -> Leaders {
+    pub(super) fn new(cluster: ClusterClient, group: &str, topics: &[String]) -> Leaders {
         Leaders {
             cluster,
-            user_hash,
             group: group.to_owned(),
             topics: topics.to_vec(),
             routes: Mutex::default(),
@@ -129,9 +127,6 @@ impl Leaders {
 
         match WorkerReply::of(&response.unknown_tagged_fields) {
             Some(reply) => Ok((response, reply)),
-            None if response.error_code == ErrorCode::InvalidRequest.code() => {
-                Box::pin(older::call(self, client.endpoint(), call, fetch)).await
-            }
             None => Err(Rejection::of(response.error_code, response.error_message.as_ref())
                 .unwrap_or(ErrorCode::UnsupportedVersion.into())
                 .into()),

@@ -3,11 +3,10 @@
 //! The client holds nothing that a job depends on, so any number of workers share one, and any other client of the same user can
 //! acknowledge their jobs. A take whose outcome is in doubt is repeated under its number, which returns the jobs that it has got.
 //!
-//! - `leaders.rs`: the routes to the leaders, and one call. `older.rs` makes that call at a leader that does not know it.
+//! - `leaders.rs`: the routes to the leaders, and one call.
 //! - `take.rs`: asks the leaders for jobs. `verdicts.rs`: delivers verdicts. `watch.rs`: waits until there are jobs.
 
 mod leaders;
-mod older;
 mod take;
 mod verdicts;
 mod watch;
@@ -15,10 +14,10 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Principal, Workers};
+use ottla_base::Workers;
 use ottla_net::timer;
 use ottla_protocol::messages::BrokerId;
-use ottla_protocol::worker::{Verdict, user_hash};
+use ottla_protocol::worker::Verdict;
 
 use self::leaders::Leaders;
 use self::take::Trouble;
@@ -74,15 +73,9 @@ pub struct Exchanged {
 }
 
 impl JobClient {
-    /// A client with connections of its own, on which the brokers see the user `principal`. `workers` decompress the jobs.
-    pub fn new(
-        cluster: &ClusterClient,
-        workers: Arc<dyn Workers>,
-        principal: &Principal,
-        group: &str,
-        topics: &[String],
-    ) -> JobClient {
-        let leaders = Leaders::new(cluster.detached(""), user_hash(principal), group, topics);
+    /// A client with connections of its own. `workers` decompress the jobs.
+    pub fn new(cluster: &ClusterClient, workers: Arc<dyn Workers>, group: &str, topics: &[String]) -> JobClient {
+        let leaders = Leaders::new(cluster.detached(""), group, topics);
         JobClient { leaders: Arc::new(leaders), trouble: Trouble::default(), probes: Probes::default(), workers }
     }
 

@@ -100,8 +100,6 @@ pub struct MirroredTopic {
     pub mirror_id: Uuid,
     /// The topic's id in the source, if that has ids.
     pub source_topic_id: Option<TopicId>,
-    /// The id that the headers of its Redis entries name: that of the topic at the beginning of a chain of mirrors.
-    pub origin_id: Option<TopicId>,
     /// [`MirrorSpec::keep_ms`].
     pub keep_ms: Option<u64>,
     /// Its state.
@@ -323,11 +321,6 @@ impl Topic {
     /// True if a mirror has created the topic and it is not promoted yet. Clients cannot change its records.
     pub fn is_mirrored(&self) -> bool {
         matches!(self.mirror_state(), Some(TopicState::Mirroring | TopicState::Stopping(_)))
-    }
-
-    /// The id that the headers of the topic's Redis entries name.
-    pub fn origin_id(&self) -> TopicId {
-        self.mirror.as_ref().and_then(|mirror| mirror.topic.origin_id).unwrap_or(self.topic_id)
     }
 }
 

@@ -109,13 +109,7 @@ mod tests {
         TopicStatus {
             name: TopicName::new("orders").unwrap(),
             topic_id: TopicId(Uuid([1; 16])),
-            topic: MirroredTopic {
-                mirror_id: Uuid([2; 16]),
-                source_topic_id: None,
-                origin_id: None,
-                keep_ms: None,
-                state,
-            },
+            topic: MirroredTopic { mirror_id: Uuid([2; 16]), source_topic_id: None, keep_ms: None, state },
             partition_count: lags.len(),
             partitions: lags.iter().map(partition).collect(),
         }

@@ -89,8 +89,7 @@ registry! {
     BACKUP_CALL = 10_021 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// A broker's step of a restore point or a restore, and its reply, as JSON.
     BACKUP_STEP = 10_022 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
-    /// The 16 bytes of the id that a mirrored topic has at the beginning of its chain of mirrors.
-    ORIGIN_TOPIC_ID = 10_000 in describe_configs_response::DescribeConfigsResult;
+    // The tag 10,000 of this structure is retired.
     /// An empty field that marks a topic whose retention and compaction are paused.
     DELETION_PAUSED = 10_001 in describe_configs_response::DescribeConfigsResult;
     /// An empty field that marks a mirrored partition, whose transactions another cluster coordinates.

@@ -20,7 +20,7 @@ fn status(metadata_offset: i64, partitions: Vec<PartitionStatus>) -> MirrorStatu
     let topic = TopicStatus {
         name: TopicName::new("orders").unwrap(),
         topic_id: TopicId(Uuid([2; 16])),
-        topic: MirroredTopic { mirror_id, source_topic_id: None, origin_id: None, keep_ms: None, state },
+        topic: MirroredTopic { mirror_id, source_topic_id: None, keep_ms: None, state },
         partition_count: 2,
         partitions,
     };

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{LeaderEpoch, Offset, TopicId};
+use ottla_base::{LeaderEpoch, Offset};
 use ottla_coordinator::PartitionId;
 use ottla_net::timer;
 use ottla_replica::Partition;
@@ -72,8 +72,6 @@ pub(super) enum Reply {
 pub(super) struct LeaderStream {
     pub(super) partition: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
-    /// The topic id that the headers of its entries name.
-    pub(super) origin_id: TopicId,
 
     /// `None` once the task has ended.
     inbox: Mutex<Option<Inbox>>,
@@ -115,12 +113,12 @@ impl LeaderStream {
         if let Some(leader) = all.get(&id).filter(is_current) {
             return Ok(leader.clone());
         }
-        let image = streams.cluster.image();
-        let topic = image.topics.by_id(id.0).ok_or(Fault::Unavailable)?;
+        if streams.cluster.image().topics.by_id(id.0).is_none() {
+            return Err(Fault::Unavailable);
+        }
         let leader = Arc::new(LeaderStream {
             partition,
             leader_epoch,
-            origin_id: topic.origin_id(),
 
             inbox: Mutex::new(Some(Inbox::default())),
             inbox_notify: Notify::new(),

@@ -37,7 +37,7 @@ impl PartitionLog<'_> {
 
 impl Log for PartitionLog<'_> {
     fn topic_id(&self) -> TopicId {
-        self.leader.origin_id
+        self.leader.partition.topic_id()
     }
 
     fn promotion_markers(&self) -> Markers {

@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn a_mirror_deletes_no_acl_of_a_promoted_topic_and_none_after_its_end() {
         let mut cluster = mirroring(2);
-        let topic = NewMirroredTopic { topic: new_topic("1st", 1, 1), source_topic_id: None, origin_id: None };
+        let topic = NewMirroredTopic { topic: new_topic("1st", 1, 1), source_topic_id: None };
         let mirror_id = cluster.image.mirrors["a"].mirror_id;
         cluster.submit(&AlterMirroredTopics { mirror_id, change: TopicsChange::Create(vec![topic]) }).unwrap();
         copy(&mut cluster, "a", 0..3);

@@ -91,7 +91,8 @@ pub(super) fn encode_topic(MirroredTopicRecord { topic_id, state }: &MirroredTop
     w.uuid(topic_id.0);
     w.uuid(state.mirror_id);
     w.option(state.source_topic_id.as_ref(), |w, id| w.uuid(id.0));
-    w.option(state.origin_id.as_ref(), |w, id| w.uuid(id.0));
+    // The format has a further topic id, which nothing uses.
+    w.option(None::<&TopicId>, |w, id| w.uuid(id.0));
     w.option(state.keep_ms.as_ref(), |w, keep_ms| w.unsigned(*keep_ms));
     w.0.push(match state.state {
         TopicState::Mirroring => 0,
@@ -104,10 +105,10 @@ pub(super) fn encode_topic(MirroredTopicRecord { topic_id, state }: &MirroredTop
 
 pub(super) fn decode_topic(r: &mut Reader<'_>) -> Result<MirroredTopicRecord, DecodeError> {
     let topic_id = decode_topic_id(r)?;
+    let (mirror_id, source_topic_id, _unused) = (r.uuid()?, r.option(decode_topic_id)?, r.option(decode_topic_id)?);
     let state = MirroredTopic {
-        mirror_id: r.uuid()?,
-        source_topic_id: r.option(decode_topic_id)?,
-        origin_id: r.option(decode_topic_id)?,
+        mirror_id,
+        source_topic_id,
         keep_ms: r.option(Reader::unsigned)?,
         state: match r.byte()? {
             0 => TopicState::Mirroring,

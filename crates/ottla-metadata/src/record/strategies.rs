@@ -154,14 +154,8 @@ fn mirror() -> impl Strategy<Value = Mirror> {
 fn mirrored_topic() -> impl Strategy<Value = MirroredTopic> {
     let ended = [Ending::Promote, Ending::Failover].map(|it| [TopicState::Stopping(it), TopicState::Promoted(it)]);
     let state = select([ended.as_flattened(), &[TopicState::Mirroring]].concat());
-    (uuid(), option::of(topic_id()), option::of(topic_id()), any::<Option<u64>>(), state).prop_map(
-        |(mirror_id, source_topic_id, origin_id, keep_ms, state)| MirroredTopic {
-            mirror_id,
-            source_topic_id,
-            origin_id,
-            keep_ms,
-            state,
-        },
+    (uuid(), option::of(topic_id()), any::<Option<u64>>(), state).prop_map(
+        |(mirror_id, source_topic_id, keep_ms, state)| MirroredTopic { mirror_id, source_topic_id, keep_ms, state },
     )
 }
 

@@ -101,7 +101,7 @@ fn creation(spec: &MirrorSpec, described: &Described<'_>) -> Change<NewMirroredT
     Change {
         name: source.name.clone(),
         records: RECORDS_PER_TOPIC + source.leaders.len() + topic.configs.len(),
-        request: NewMirroredTopic { topic, source_topic_id: source.topic_id, origin_id: described.origin_id },
+        request: NewMirroredTopic { topic, source_topic_id: source.topic_id },
     }
 }
 

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
-use ottla_base::{CollectMap as _, TopicId, Uuid};
+use ottla_base::CollectMap as _;
 use ottla_broker::wire;
 use ottla_metadata::MirrorSpec;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -38,8 +38,6 @@ pub(super) struct Described<'a> {
     /// The configs of its copy now.
     pub(super) current: ottla_metadata::Configs,
     pub(super) translation: Translation,
-    /// The id that its Redis entries name.
-    pub(super) origin_id: Option<TopicId>,
     /// True if it stores new records in message format 0 or 1.
     pub(super) has_old_format: bool,
     /// True if the source keeps older records in tiered storage.
@@ -112,15 +110,13 @@ impl<'a> Described<'a> {
         let has_old_format = format.is_some_and(|format| OLD_FORMATS.iter().any(|old| format.text.starts_with(old)));
         let is_on = |name: &&str| settings.get(name).is_some_and(|value| value.text.eq_ignore_ascii_case("true"));
         let is_tiered = ["remote.storage.enable", "confluent.tier.enable"].iter().any(is_on);
-        let origin = result.unknown_tagged_fields.get(&tags::ORIGIN_TOPIC_ID);
-        let origin_id = origin.and_then(|bytes| Some(TopicId(Uuid(bytes[..].try_into().ok()?)))).or(topic.topic_id);
 
         let mut translation = translator.translate(settings, &current);
         let is_deletion_paused = result.unknown_tagged_fields.contains_key(&tags::DELETION_PAUSED);
         if is_deletion_paused {
             translation.configs = rollback::keeping_all(&translation.configs);
         }
-        Described { topic, current, translation, origin_id, has_old_format, is_tiered, is_deletion_paused }
+        Described { topic, current, translation, has_old_format, is_tiered, is_deletion_paused }
     }
 
     /// The configs that its copy is to have.
@@ -141,11 +137,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_is_described_with_its_origin_or_not_at_all() {
-        let [own, origin] = [1, 2].map(|byte| TopicId(Uuid([byte; 16])));
-        let topics = ["plain", "chained", "denied", "left-out"].map(|name| SourceTopic {
+    fn a_topic_is_described_or_has_a_problem() {
+        let topics = ["plain", "denied", "left-out"].map(|name| SourceTopic {
             name: TopicName::new(name).unwrap(),
-            topic_id: Some(own),
+            topic_id: None,
             leaders: BTreeMap::new(),
             replication_factor: 1,
         });
@@ -157,7 +152,6 @@ mod tests {
         };
         let response = DescribeConfigsResponse::default().with_results(vec![
             result("denied").with_error_code(ErrorCode::TopicAuthorizationFailed.code()),
-            result("chained").with_unknown_tagged_field(tags::ORIGIN_TOPIC_ID, origin.0.0.to_vec().into()),
             result("plain"),
         ]);
 
@@ -165,9 +159,8 @@ mod tests {
         let asked = topics.each_ref().map(|topic| (topic, Arc::default()));
         let described = read(&Translator::new(Arc::default(), false), &asked, &response, &mut problems);
 
-        let found =
-            Vec::from_iter(described.iter().map(|it| (it.topic.name.as_str(), it.origin_id, it.has_old_format)));
-        assert_eq!(found, [("plain", Some(own), true), ("chained", Some(origin), true)]);
+        let found = Vec::from_iter(described.iter().map(|it| (it.topic.name.as_str(), it.has_old_format)));
+        assert_eq!(found, [("plain", true)]);
         let kinds = Vec::from_iter(problems.summary().into_iter().map(|problem| problem.kind));
         assert_eq!(kinds, [ProblemKind::AccessDenied, ProblemKind::Other]);
     }

@@ -245,7 +245,7 @@ mod tests {
     }
 
     fn copy(mirror_id: Uuid, state: TopicState) -> Option<MirroredTopic> {
-        Some(MirroredTopic { mirror_id, source_topic_id: Some(SOURCE_TOPIC_ID), origin_id: None, keep_ms: None, state })
+        Some(MirroredTopic { mirror_id, source_topic_id: Some(SOURCE_TOPIC_ID), keep_ms: None, state })
     }
 
     /// The topics of a mirror that has promoted the topic `promoted`, in a cluster whose audit topic is `audit`.

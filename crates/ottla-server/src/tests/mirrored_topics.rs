@@ -33,7 +33,7 @@ use ottla_stream::{ID_HEADER, Outcome, Parsed, Protocol, parse};
 
 use crate::testing::{LedPartition, TestBroker, connection_to, run};
 
-const ORIGIN: TopicId = TopicId(Uuid([9; 16]));
+const SOURCE_TOPIC_ID: TopicId = TopicId(Uuid([9; 16]));
 const PARTITION: PartitionIndex = PartitionIndex(0);
 const STOP_EPOCH: LeaderEpoch = LeaderEpoch(1);
 const NOW: Timestamp = Timestamp(5);
@@ -69,8 +69,7 @@ impl Story {
             assignments: Vec::new(),
             configs: Default::default(),
         };
-        let change =
-            TopicsChange::Create(vec![NewMirroredTopic { topic, source_topic_id: None, origin_id: Some(ORIGIN) }]);
+        let change = TopicsChange::Create(vec![NewMirroredTopic { topic, source_topic_id: None }]);
         assert_eq!(broker.decide(AlterMirroredTopics { mirror_id, change }).await, Ok(vec![Ok(())]));
         broker.apply_metadata();
         let topic_id = broker.image().topics.by_name("t").unwrap().topic_id;
@@ -228,7 +227,7 @@ fn transactional() -> Batch {
 /// An entry whose ID a client of the source has chosen.
 fn entry(id: &str, offset: i64) -> Batch {
     let mut batch = BatchBuilder::default().with_entry_ids();
-    let header = format!("{id} {ORIGIN} {offset}");
+    let header = format!("{id} {SOURCE_TOPIC_ID} {offset}");
     batch.append_with_headers(NOW, None, Some(b"v"), &[(ID_HEADER, Some(header.as_bytes()))]);
     batch.build()
 }

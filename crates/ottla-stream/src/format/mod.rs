@@ -25,7 +25,7 @@ use crate::EntryId;
 
 /// The header of a record whose ID does not follow from its time and offset. Its value is `ID TOPIC_ID OFFSET`. It counts only at that
 /// offset, and in a batch that [has entry IDs](Header::has_entry_ids), which Produce rejects. So a producer's copy gets an ID of its own,
-/// and a restored or adopted log keeps them all. Only earlier releases compare the topic id.
+/// and a restored or adopted log keeps them all. Readers skip the topic id.
 pub const ID_HEADER: &str = "ottla-id";
 
 const FORMAT_HEADER: &str = "ottla-format";

@@ -258,7 +258,7 @@ fn a_promoted_topic_that_is_restored_under_its_name_knows_its_copied_records() {
     {
         let saved = original().image;
         let topic_id = saved.topics.by_name("t").unwrap().topic_id;
-        let state = MirroredTopic { mirror_id: ID, source_topic_id: None, origin_id: None, keep_ms: None, state };
+        let state = MirroredTopic { mirror_id: ID, source_topic_id: None, keep_ms: None, state };
         let saved = saved.apply(&[Record::MirroredTopic(MirroredTopicRecord { topic_id, state })], Offset(1_000));
 
         let mut cluster = cluster_of(3);

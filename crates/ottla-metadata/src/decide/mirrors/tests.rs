@@ -63,7 +63,7 @@ impl Cluster {
     }
 
     fn add_mirrored(&mut self, topics: &[&str]) -> Result<Vec<Result<(), Error>>, MirrorError> {
-        let new = |it: &&str| NewMirroredTopic { topic: new_topic(it, 2, 3), source_topic_id: None, origin_id: None };
+        let new = |it: &&str| NewMirroredTopic { topic: new_topic(it, 2, 3), source_topic_id: None };
         self.alter_mirrored(TopicsChange::Create(topics.iter().map(new).collect()))
     }
 

@@ -36,8 +36,6 @@ pub struct NewMirroredTopic {
     pub topic: NewTopic,
     /// [`MirroredTopic::source_topic_id`].
     pub source_topic_id: Option<TopicId>,
-    /// [`MirroredTopic::origin_id`].
-    pub origin_id: Option<TopicId>,
 }
 
 type Outcomes = Vec<Result<(), Error>>;
@@ -91,7 +89,6 @@ fn create(
         let topic = MirroredTopic {
             mirror_id: mirror.mirror_id,
             source_topic_id: new.source_topic_id,
-            origin_id: new.origin_id,
             keep_ms: mirror.spec.keep_ms,
             state: TopicState::Mirroring,
         };

@@ -148,19 +148,15 @@ fn result(
     }
 }
 
-/// Adds what a mirror of this cluster must keep: a pause of deletion, and the id that the Redis entries of a mirrored topic name.
+/// Adds what a mirror of this cluster must keep: a pause of deletion.
 fn with_mirror_fields(broker: &Broker, mut result: DescribeConfigsResult) -> DescribeConfigsResult {
     if result.error_code != 0 || result.resource_type != ResourceType::Topic.code() {
         return result;
     }
-    let image = broker.image();
-    if image.is_deletion_paused() {
+    if broker.image().is_deletion_paused() {
         result.unknown_tagged_fields.insert(tags::DELETION_PAUSED, Bytes::new());
     }
-    match image.topics.by_name(&result.resource_name).and_then(|topic| topic.mirror.as_ref()?.topic.origin_id) {
-        Some(id) => result.with_unknown_tagged_field(tags::ORIGIN_TOPIC_ID, Bytes::copy_from_slice(&id.0.0)),
-        None => result,
-    }
+    result
 }
 
 fn config(entry: ConfigEntry, detail: Detail) -> DescribeConfigsResourceResult {

@@ -34,17 +34,17 @@ pub(crate) enum Step {
     LocalStarts,
     /// Returns the error of the store, if the broker keeps retrying a request.
     StoreFailure,
-    /// Returns the broker's [`Disk`]s. Older versions reject it.
+    /// Returns the broker's [`Disk`]s.
     Disks,
     /// Returns the names of the topics of which the broker has ever had a record, once it has applied the metadata up to `as_of`.
     UsedTopics { as_of: Offset },
-    /// Has the coordinator write a point before a stop or a deletion. Older versions reject this and the next two.
+    /// Has the coordinator write a point before a stop or a deletion. Version 0.6 rejects this and the next two.
     LastPoint,
     /// Ends the pace of the running upload. Returns true if the broker is stopping.
     PrepareLastPoint,
     /// Has a stopping broker take no more records.
     CloseLogs,
-    /// Has a group's coordinator store offsets for the topic that is being restored. Older versions reject it.
+    /// Has a group's coordinator store offsets for the topic that is being restored. Version 0.6 rejects it.
     RestoreOffsets(GroupOffsets),
     /// A call that the sender has authorized.
     Operator(Call),

@@ -1,6 +1,6 @@
 //! [`Findings`]: the data in a log directory that needs an operator.
 //!
-//! They are JSON in a tagged field of DescribeLogDirs, sent only on request. Kafka and older brokers send none. **The
+//! They are JSON in a tagged field of DescribeLogDirs, sent only on request. Kafka sends none. **The
 //! names of fields are on the wire**, and a missing field has its default.
 
 use bytes::Bytes;

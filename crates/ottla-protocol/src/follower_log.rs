@@ -16,7 +16,7 @@ pub struct FollowerLog {
     pub generation: u64,
     /// The end of the records that survive a power cut.
     pub durable_offset: Offset,
-    /// The digest of its last batch, after a recovery. It has a tag of its own, which older leaders skip.
+    /// The digest of its last batch, after a recovery. It has a tag of its own.
     pub last_batch: Option<u64>,
 }
 

@@ -1,6 +1,6 @@
 //! [`ForwardedClient`]: the field of ApiVersions with which a broker says that the rest of its connection acts for one of its clients.
 //!
-//! An older broker ignores the field, and would serve the client with the rights of the broker. So the response confirms it.
+//! A broker that ignored the field would serve the client with the rights of the broker. So the response confirms it.
 
 use std::net::SocketAddr;
 

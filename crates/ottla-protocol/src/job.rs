@@ -88,7 +88,7 @@ pub enum JobState {
     Missing,
 }
 
-/// What a worker says about the records of one acknowledgement batch. Brokers that do not know it ignore it.
+/// What a worker says about the records of one acknowledgement batch. Kafka ignores it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AckNote {

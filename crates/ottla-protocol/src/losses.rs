@@ -1,7 +1,7 @@
 //! [`LostRecords`], and an operator's acknowledgement of them.
 //!
 //! The acknowledgement is JSON in a tagged field of an AlterReplicaLogDirs that moves nothing, so it needs ALTER on the
-//! cluster. [`KnownLosses`] travel with ListOffsets, which needs DESCRIBE on their topics. Kafka and older brokers ignore
+//! cluster. [`KnownLosses`] travel with ListOffsets, which needs DESCRIBE on their topics. Kafka ignores
 //! both. **The names of fields are on the wire.**
 
 use std::collections::BTreeSet;

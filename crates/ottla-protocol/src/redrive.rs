@@ -3,7 +3,7 @@
 //!
 //! It is the committed offset of the consumer group `GROUP.redrive`, and never expires. **Its metadata is stored**: the distances from that
 //! offset of the later letters that were redriven one by one, in decimal, and then its [`TopicEpoch`], with commas between them, as in
-//! `2,5,7@TOPIC_ID`. Older versions ignore the epoch. The commit's own field cannot hold it: no version has both that and a retention.
+//! `2,5,7@TOPIC_ID`. The first format has no epoch. The commit's own field cannot hold it: no version has both that and a retention.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -107,7 +107,7 @@ impl Place {
     /// The metadata to commit.
     pub fn metadata(&self) -> String {
         let metadata = self.encode(self.epoch);
-        // An older version may have left no room for the epoch.
+        // A place without an epoch may have no room for one.
         if metadata.len() > METADATA_BYTES_MAX {
             return self.encode(None);
         }
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_place_of_an_older_version_can_still_be_committed() {
+    fn a_full_place_without_an_epoch_can_still_be_committed() {
         let mut place = Place::default();
         assert!((1..=1040).all(|offset| place.insert(offset)));
         let full = place.metadata();

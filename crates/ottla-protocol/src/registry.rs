@@ -348,7 +348,7 @@ impl Call {
     }
 }
 
-/// The result in the response to [`Call::into_request`]; `None` if the broker is older than the registry.
+/// The result in the response to [`Call::into_request`]; `None` if the broker has no registry.
 pub fn reply_of(response: &ShareAcknowledgeResponse) -> Option<Result<Reply, Error>> {
     json_field::decode(&response.unknown_tagged_fields, tags::REGISTRY_CALL)
 }

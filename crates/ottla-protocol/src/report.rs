@@ -1,6 +1,6 @@
 //! [`Report`]: the state of one broker that Kafka's protocol has no request for, such as rates and the lag in seconds.
 //!
-//! Request and report are JSON in a tagged field of DescribeCluster. Kafka and older brokers ignore the field and send no report. **The
+//! Request and report are JSON in a tagged field of DescribeCluster. Kafka ignores the field and sends no report. **The
 //! names of fields are on the wire**, and a missing field has its default. Times are milliseconds since 1970.
 
 use std::net::SocketAddr;

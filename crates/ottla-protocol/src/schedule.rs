@@ -81,7 +81,7 @@ pub struct ScheduleStatus {
     pub next_tick: Option<Timestamp>,
     /// The last tick that has a job, and that job's offset.
     pub last_job: Option<(Timestamp, Offset)>,
-    /// `None` if an older version has set it.
+    /// `None` if it was stored without one.
     pub owner: Option<Owner>,
     /// The reason why the owner may not add jobs, so that ticks are skipped.
     pub denial: Option<String>,

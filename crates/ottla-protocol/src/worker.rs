@@ -4,7 +4,7 @@
 //! connections and leaders, and the user can end it through any node.
 //!
 //! The call and the reply are JSON in a tagged field. **The names of fields are on the wire.** The request names the group, the partitions
-//! and the limits of the take, and no member, so an older broker rejects it with INVALID_REQUEST.
+//! and the limits of the take, and no member, so Kafka rejects it with INVALID_REQUEST.
 
 use std::collections::BTreeMap;
 

@@ -9,8 +9,7 @@
 //! | lanes | 4 as u8, group id | [`StoredLanes`]; a queue without lanes has no entry |
 //! | dead jobs | that of a page from [`FIRST_DEAD_PAGE`] on, by the offsets of their letters | see `stored_dead.rs` |
 //!
-//! The numbers of fields never change, and a new field must be one that older versions can ignore. They cannot load
-//! notes, overrides, lanes and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
+//! The numbers of fields never change, and a new field must be one that the previous release can ignore.
 
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ use crate::history::{Note, Outcome};
 use crate::open_set::{Cause, Condition, OpenSet, PAGE_OFFSETS, State};
 use crate::queue::{Cursors, Head, Lane, Lanes, LetterLog, Override, monotonic_time, wall_time};
 
-/// The page number from which pages hold dead jobs. No record has such an offset, and older versions take these pages for empty ones.
+/// The page number from which pages hold dead jobs. No record has such an offset.
 pub(crate) const FIRST_DEAD_PAGE: i64 = 1 << 54;
 
 /// A key, and its new value or `None` to delete it.

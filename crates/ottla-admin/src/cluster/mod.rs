@@ -38,7 +38,7 @@ pub struct Cluster {
     pub id: String,
     /// The broker that accepts requests for the controller, which may be any.
     pub controller: Option<i32>,
-    /// The brokers, sorted by id. Old versions omit the fenced ones.
+    /// The brokers, sorted by id. Old versions of the API omit the fenced ones.
     pub brokers: Vec<Broker>,
 }
 

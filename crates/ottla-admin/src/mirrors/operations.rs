@@ -125,7 +125,7 @@ impl Admin {
     pub(super) async fn mirror_statuses(&self, name: Option<&str>) -> Result<Statuses> {
         let request = request_of(&Call::Status { name: name.map(str::to_owned) });
         let read = |response: ShareAcknowledgeResponse| match result_in(&response) {
-            // The broker has yet to be upgraded, or cannot tell now.
+            // The broker has no mirrors, or cannot tell now.
             Err(_) | Ok(Err(CallError::Unavailable(_))) => Ok(None),
             Ok(result) => statuses_in(result).map(Some),
         };

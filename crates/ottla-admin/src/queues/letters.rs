@@ -132,8 +132,8 @@ impl Admin {
         Ok(replies)
     }
 
-    /// Adds the tracked letter `id`, whose job is no longer dead, to the place. That decides only once its queue is deleted, or under an
-    /// older version, so a failure is no error.
+    /// Adds the tracked letter `id`, whose job is no longer dead, to the place. That decides only once its queue is deleted,
+    /// so a failure is no error.
     pub(super) async fn note_in_place(&self, letters: &Letters, id: LetterId) {
         let place = letters.partitions.get(&id.partition).map(|it| it.place_with(&letters.group, id));
         if let Some(Ok(place)) = place {

@@ -52,7 +52,7 @@ struct Letter {
     topic_id: Option<Uuid>,
     partition: i32,
     offset: i64,
-    /// The leader epoch of the job's record. The letters of older brokers have none.
+    /// The leader epoch of the job's record. The first format of letters has none.
     leader_epoch: Option<i32>,
     record: Record,
 }

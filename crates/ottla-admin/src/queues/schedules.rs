@@ -40,7 +40,7 @@ pub struct ScheduleDescription {
     pub last_tick: Option<i64>,
     /// The id of that job.
     pub last_job: Option<String>,
-    /// The user who has last set it, with whose rights it runs; null if an older version has set it.
+    /// The user who has last set it, with whose rights it runs; null if it was stored without one.
     pub owner: Option<String>,
     /// The reason why it skips its ticks; null unless its owner has lost the right to add jobs.
     pub denial: Option<String>,

@@ -74,7 +74,7 @@ pub(crate) struct Catalog {
     /// The advertised addresses of the owner's brokers, by their ids.
     #[serde(default)]
     pub(crate) addresses: BTreeMap<i32, Vec<String>>,
-    /// The time after which the owner begins the next root at the latest. Earlier releases do not note it.
+    /// The time after which the owner begins the next root at the latest. The first format of roots lacks it.
     #[serde(default)]
     pub(crate) interval_ms: Option<u64>,
 }
@@ -230,7 +230,7 @@ impl Catalog {
 }
 
 impl Contents {
-    /// Older versions can read it, unless they would misread it.
+    /// Only contents with shared chunks have the later version of the format.
     fn encode(&self) -> Bytes {
         match self.archives.values().any(Archive::shares_chunks) {
             true => document::encode_as(document::SHARING_VERSION, self),

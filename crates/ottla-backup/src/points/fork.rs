@@ -92,6 +92,6 @@ mod tests {
         for (story, current, expected) in table {
             assert_eq!(has_moved(&former, &addresses(current)), expected, "{story}");
         }
-        assert!(!has_moved(&Addresses::new(), &former), "an older release has noted none");
+        assert!(!has_moved(&Addresses::new(), &former), "the root has noted none");
     }
 }

@@ -28,7 +28,7 @@ const SILENCE_MIN: Duration = Duration::from_secs(5);
 /// The looks at the bucket during that time.
 const LOOKS: u32 = 30;
 
-/// The roots from whose times the interval of an earlier release is estimated.
+/// The roots from whose times the interval is estimated, if the newest does not note it.
 const SAMPLE_ROOTS: usize = 10;
 
 /// The pause after a failure, and the same after one that needs an operator.

@@ -69,7 +69,7 @@ async fn send(context: &Arc<Context>, offsets: GroupOffsets) -> Result<()> {
     let leader = leader.ok_or_else(|| unavailable(&group, ErrorCode::CoordinatorNotAvailable))?;
 
     match steps::take(context, leader, Step::RestoreOffsets(offsets)).await {
-        // The id is a share group's by now, or the coordinator runs an older version. The records matter more.
+        // The id is a share group's by now, or the coordinator runs version 0.6. The records matter more.
         Err(Error::Rejected(cause)) => {
             tracing::info!(group, cause, "restoring a topic without the offsets of a group");
             Ok(())

@@ -3,7 +3,7 @@
 //! Some clients, such as kafka-go, write as soon as they have created a topic, and fail if its leader is not ready. A
 //! broker publishes an image only after it has opened its replicas and taken their roles, so it is enough to wait until
 //! every broker has reached this one's metadata offset. Each gets a Metadata request without topics that names the
-//! offset, and responds when it is there. An older node skips the tagged field and responds at once.
+//! offset, and responds when it is there.
 
 use std::sync::Arc;
 use std::time::Duration;

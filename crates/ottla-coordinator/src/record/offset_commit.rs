@@ -1,8 +1,8 @@
 //! Key and value of the OffsetCommit schemas: [`CommittedOffset`].
 //!
 //! Writes value version 4, as Kafka 4.3 does, or version 1 for an offset with its own expiry time, for which later versions have no field.
-//! Version 1 has none for the topic's id, which then follows the value, and is followed by the commit's epoch. Kafka and earlier releases
-//! skip unknown tags, and do not read beyond a value's fields.
+//! Version 1 has none for the topic's id, which then follows the value, and is followed by the commit's epoch. Kafka and the previous
+//! release skip unknown tags, and do not read beyond a value's fields.
 
 use std::sync::Arc;
 

@@ -180,7 +180,7 @@ impl Queue {
 
     /// Removes the dead jobs once the group has another dead-letter topic, which lacks their letters.
     pub(super) fn follow_letter_policy(&mut self) {
-        // An older version has stored the head, and has not kept up the dead jobs. Their letters are untracked now.
+        // A head without a letter log was stored without regard to the dead jobs, whose letters are untracked.
         let Some(log) = &mut self.head.letter_log else { return self.dead.clear() };
 
         if self.policy.letter_topic.is_some_and(|topic_id| *log.topic_id.get_or_insert(topic_id) != topic_id) {

@@ -6,7 +6,7 @@
 //! | progress | the same with 9 | [`StoredProgress`] |
 //!
 //! They are apart so that a tick does not write the job's value again. The numbers of fields never change, and a new field
-//! must be one that older versions can ignore.
+//! must be one that the previous release can ignore.
 
 use ottla_base::{Offset, Timestamp};
 use ottla_protocol::schedule::{Owner, Schedule, Timing};

@@ -165,7 +165,7 @@ fn dead_jobs_move_to_a_mirror_but_not_to_another_dead_letter_topic() {
 }
 
 #[test]
-fn an_older_version_ignores_dead_jobs_and_leaves_their_letters_untracked() {
+fn a_head_without_a_letter_log_leaves_the_letters_untracked() {
     let mut leader = with_dead_jobs(2);
     let (key, value) = leader.stored.iter().find(|(key, _)| key[0] == 1).unwrap();
     assert_eq!(key[1..9], stored::FIRST_DEAD_PAGE.to_be_bytes());

@@ -189,7 +189,7 @@ impl Chunk {
         while found - self.end_offset > GAP_MAX {
             self.push(&bridge(self.end_offset + (GAP_MAX - 1), header));
         }
-        // Version 0.4 serves a reset with its record.
+        // A source may serve a reset with its record, as version 0.4 does.
         if EndTxnMarker::is_producer_reset(header) && batch.crc_is_valid() {
             self.push(&EndTxnMarker::empty_reset(header));
         } else {

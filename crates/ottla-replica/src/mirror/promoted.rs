@@ -24,7 +24,7 @@ pub(crate) struct Promotion {
     has_begun: AtomicBool,
     outcome: OnceLock<Promoted>,
     markers: Mutex<Markers>,
-    /// Any offset below this one may have a reset that version 0.4 has copied.
+    /// Any offset below this one may have a copied reset that the metadata does not list.
     unlisted_end: AtomicI64,
 }
 
@@ -110,8 +110,7 @@ pub(crate) fn has_reset(records: Bytes) -> bool {
     batches(records).map_while(Result::ok).any(|batch| EndTxnMarker::is_producer_reset(batch.header()))
 }
 
-/// `records` as consumers get them, and true if they have any record left. Logs keep the record of a producer reset, because
-/// version 0.4 needs it.
+/// `records` as consumers get them, and true if they have any record left. Logs keep the record of a producer reset.
 pub(crate) fn with_empty_resets(records: Bytes) -> (Bytes, bool) {
     let (mut served, mut rest, mut has_records) = (BytesMut::with_capacity(records.len()), &records[..], false);
     for mut batch in batches(records.clone()).map_while(Result::ok) {

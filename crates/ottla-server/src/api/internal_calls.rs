@@ -1,8 +1,8 @@
 //! The table of *internal calls*: Ottla's own requests, which travel in a tagged field of an empty ShareAcknowledge.
 //! The reply is in the response's field with the same tag.
 //!
-//! To add a call, register its tag in [`tags`], write the function that serves it, and add a row to [`CALLS`]. An older
-//! broker responds to an unknown tag with INVALID_REQUEST.
+//! To add a call, register its tag in [`tags`], write the function that serves it, and add a row to [`CALLS`]. The previous
+//! release responds to an unknown tag with INVALID_REQUEST.
 
 use std::collections::BTreeMap;
 

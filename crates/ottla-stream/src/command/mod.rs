@@ -86,7 +86,7 @@ impl Command {
     /// The name of the command that [`Command::report`] makes. Only nodes send it.
     const REPORT: &'static [u8] = b"XREPORT";
 
-    /// XINFO GROUPS with further numbers for monitoring. Version 0.4 does not know it.
+    /// XINFO GROUPS with further numbers for monitoring.
     pub fn report() -> Command {
         Command { args: [Bytes::from_static(Command::REPORT)].into(), key_index: 0, group_index: None, op: Op::Report }
     }

@@ -56,7 +56,7 @@ pub(crate) struct Head {
     pub(crate) entries_added_shift: i64,
     pub(crate) max_deleted_id: EntryId,
     pub(crate) trim_point: Offset,
-    /// The leader epoch in which any state of the stream was last stored. Older versions have left none.
+    /// The leader epoch in which any state of the stream was last stored. The first format has none.
     pub(crate) stored_in: Option<LeaderEpoch>,
 }
 

@@ -8,7 +8,7 @@
 //! | consumer | 3 as u8, length of group as u16, group, consumer | [`StoredTimes`] |
 //! | pending entries | 4 as u8, page as i64, group | [`StoredPage`]; an empty page has none |
 //!
-//! The numbers of fields and the sizes of pages never change, and a new field must be one that older versions can ignore.
+//! The numbers of fields and the sizes of pages never change, and a new field must be one that the previous release can ignore.
 
 use std::ops::Range;
 

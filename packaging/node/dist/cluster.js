@@ -34,13 +34,6 @@ export class Cluster {
     get isClosed() {
         return this.#closed.signal.aborted;
     }
-    /** The node for receipts that are valid anywhere, after so many `failures`. An older node would not know them. */
-    forReceipts(failures) {
-        if (!this.current.isOlder)
-            return this.current;
-        const newer = this.#endpoints.filter((endpoint) => !endpoint.isOlder);
-        return newer[failures % newer.length] ?? this.current;
-    }
     /** Turns to the next node, unless another failed request has done so already. */
     leave(failed) {
         if (failed === this.current)

@@ -17,8 +17,6 @@ const SILENT_TICKS_TO_PROBE = 3;
 const RESPONSE_TICKS_MAX = 5 * SILENT_TICKS_MAX;
 /** A node closes idle connections after 75 s. */
 const IDLE_MS = 60_000;
-/** The time after which an older node may have been upgraded. */
-const OLDER_MS = 60_000;
 /** Errors that no retry mends: the other side does not speak HTTP or TLS, or has the wrong certificate. */
 const WRONG_PROTOCOL = /^(HPE_|EPROTO$|ERR_SSL_)/;
 const WRONG_CERTIFICATE = /CERT|^UNABLE_TO_/;
@@ -35,7 +33,6 @@ export class Endpoint {
     #ticker;
     #silentTicks = 0;
     #hasResponded = false;
-    #olderUntil = 0;
     constructor(url, { urls, authorization, tls, silenceMs }) {
         const { hostname, port } = urlToHttpOptions(url);
         const headers = { "content-type": "application/json", ...(authorization && { authorization }) };
@@ -50,13 +47,6 @@ export class Endpoint {
     /** True if the address has ever led to a server. */
     get hasResponded() {
         return this.#hasResponded;
-    }
-    /** True if the node has lately shown to be of 0.4, whose takes have no ids, and whose receipts no other node knows. */
-    get isOlder() {
-        return performance.now() < this.#olderUntil;
-    }
-    markAsOlder() {
-        this.#olderUntil = performance.now() + OLDER_MS;
     }
     /** Sends `request` once, and resolves with the response's JSON. Rejects with a `RequestError`. */
     async send(request) {

@@ -23,8 +23,6 @@ export declare class RequestError extends Error {
 export declare function rejection(status: number, message: string): RequestError;
 export declare function isRetriable(error: unknown): error is RequestError;
 export declare function hasStatus(error: unknown, ...statuses: number[]): error is RequestError;
-/** True if a node of an older release has rejected this field of a request. */
-export declare function lacksField(error: unknown, field: string): boolean;
 /** Resolves with `undefined` if `request` is rejected with one of `statuses`. */
 export declare function unless<T>(statuses: number[], request: Promise<T>): Promise<T | undefined>;
 /** JavaScript can throw any value. */

@@ -30,10 +30,6 @@ export function isRetriable(error) {
 export function hasStatus(error, ...statuses) {
     return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
 }
-/** True if a node of an older release has rejected this field of a request. */
-export function lacksField(error, field) {
-    return hasStatus(error, 400) && error.message.includes(`unknown field \`${field}\``);
-}
 /** Resolves with `undefined` if `request` is rejected with one of `statuses`. */
 export async function unless(statuses, request) {
     try {

@@ -1,4 +1,3 @@
-import type { Endpoint } from "./endpoint.js";
 import type { RequestError } from "./errors.js";
 import type * as wire from "./wire.js";
 export interface Entry {
@@ -14,9 +13,6 @@ export declare class Outbox {
     failures: number;
     /** True during a request with its entries, and during the pause after a failed one. */
     isBusy: boolean;
-    /** The older node that alone knows their receipts. Without one, they go to any node. */
-    readonly issuer: Endpoint | undefined;
-    constructor(issuer?: Endpoint);
     /** The acknowledgements that are not settled, also those in flight. */
     get size(): number;
     push(entry: Entry): void;

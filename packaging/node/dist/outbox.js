@@ -1,5 +1,5 @@
 // Acknowledgements that can share a request. One is in flight at a time, and the others gather for the next.
-import { isWorthRepeating, JOBS_MAX } from "./take.js";
+import { JOBS_MAX } from "./take.js";
 /** The characters of reasons and results in a request. JSON takes up to six bytes for each, and a body has 256 KiB. */
 const NOTES_LENGTH_MAX = 32 * 1024;
 export class Outbox {
@@ -7,12 +7,7 @@ export class Outbox {
     failures = 0;
     /** True during a request with its entries, and during the pause after a failed one. */
     isBusy = false;
-    /** The older node that alone knows their receipts. Without one, they go to any node. */
-    issuer;
     #entries = [];
-    constructor(issuer) {
-        this.issuer = issuer;
-    }
     /** The acknowledgements that are not settled, also those in flight. */
     get size() {
         return this.#entries.length;
@@ -36,7 +31,7 @@ export class Outbox {
         const inDoubt = [];
         for (const [index, entry] of this.#entries.splice(0, errors.length).entries()) {
             const error = errors[index];
-            if (error && isWorthRepeating(error, this.issuer) && now < entry.until)
+            if (error?.retriable && now < entry.until)
                 inDoubt.push(entry);
             else
                 entry.settle(error);

@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { optional, text } from "./check.js";
 import { Cluster } from "./cluster.js";
-import { hasStatus, lacksField, unless } from "./errors.js";
+import { hasStatus, unless } from "./errors.js";
 import { Turns } from "./turns.js";
 import { warnOnce } from "./warn.js";
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
@@ -21,11 +21,10 @@ export class QueueApi {
     #settings;
     #recreates;
     #keepsLowerRate;
-    #check;
     #turns = new Turns(CALLS_MAX);
     #ready;
     constructor(name, options, setUp = {}) {
-        const { recreates = false, keepsLowerRate = false, check, ...settings } = setUp;
+        const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
         if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
             throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
         }
@@ -35,7 +34,6 @@ export class QueueApi {
         this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
         this.#recreates = recreates;
         this.#keepsLowerRate = keepsLowerRate;
-        this.#check = check;
     }
     /** Resolves once the queue is set up. After a failure, the next call begins again. */
     ready() {
@@ -85,16 +83,9 @@ export class QueueApi {
         await this.#put(settings);
     }
     /** Creates a missing queue, but fails with 409 if a plain topic of its name is in use. */
-    async #put(settings) {
-        const send = (body) => this.cluster.send({ method: "PUT", path: this.path(""), body: JSON.stringify(body) });
-        try {
-            return await send({ ...settings, convert: false });
-        }
-        catch (error) {
-            if (!lacksField(error, "convert"))
-                throw error;
-            return send(settings);
-        }
+    #put(settings) {
+        const body = JSON.stringify({ ...settings, convert: false });
+        return this.cluster.send({ method: "PUT", path: this.path(""), body });
     }
     /** Changes nothing of an existing queue but the settings that the options name. */
     async #setUp() {
@@ -104,8 +95,6 @@ export class QueueApi {
         try {
             // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
             const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
-            if (!queue && this.#check)
-                await this.#describe();
             const { settings } = actual;
             if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings))
                 await this.#put({ rate });
@@ -117,12 +106,9 @@ export class QueueApi {
             this.#warnOfUnstored(error);
         }
     }
-    /** The queue, if it exists and this user may see it. Throws if it fails the check. */
-    async #describe() {
-        const queue = await unless([403, 404], this.cluster.send({ method: "GET", path: this.path("") }));
-        if (queue)
-            this.#check?.(queue);
-        return queue;
+    /** The queue, if it exists and this user may see it. */
+    #describe() {
+        return unless([403, 404], this.cluster.send({ method: "GET", path: this.path("") }));
     }
     #warnOfUnstored(error) {
         for (const [setting, option] of Object.entries(OPTION_NAMES)) {

@@ -45,7 +45,7 @@ export interface Job extends Place {
     result_truncated?: boolean;
     progress?: string | null;
     until?: number | null;
-    /** The place of a dead job's letter. It is missing if an older release has written that. */
+    /** The place of a dead job's letter. It is missing if the queue does not track that. */
     letter?: Place | null;
     record: Record | null;
 }
@@ -97,10 +97,8 @@ export interface Settings {
 }
 export interface Queue {
     waiting: number;
-    /** Those of `waiting` that have a priority. Ottla 0.5 does not count them. */
-    prioritized?: number;
-    /** False until a cluster of Ottla 0.5 is upgraded. */
-    tracks_dead_jobs?: boolean;
+    /** Those of `waiting` that have a priority. */
+    prioritized: number;
     active: number;
     retrying: number;
     delayed: number;

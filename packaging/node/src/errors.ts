@@ -45,11 +45,6 @@ export function hasStatus(error: unknown, ...statuses: number[]): error is Reque
   return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
 }
 
-/** True if a node of an older release has rejected this field of a request. */
-export function lacksField(error: unknown, field: string): boolean {
-  return hasStatus(error, 400) && error.message.includes(`unknown field \`${field}\``);
-}
-
 /** Resolves with `undefined` if `request` is rejected with one of `statuses`. */
 export async function unless<T>(statuses: number[], request: Promise<T>): Promise<T | undefined> {
   try {

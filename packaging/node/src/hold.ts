@@ -1,24 +1,20 @@
 // Renews the locks on the jobs of one take while they run.
 
-import type { Endpoint } from "./endpoint.js";
 import type { RequestError } from "./errors.js";
-import { isWorthRepeating, type Taker } from "./take.js";
+import type { Taker } from "./take.js";
 import type * as wire from "./wire.js";
 
 export class Hold {
   readonly #taker: Taker;
-  readonly #issuer: Endpoint | undefined;
   readonly #lockMs: number;
   readonly #report: (error: Error) => void;
   /** The running jobs, each with the end of its lock by `performance.now()`. */
   readonly #locks: Map<wire.TakenJob, number>;
-  #failures = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `jobs` is not empty, and has just come. `issuer` is their node, if no other knows their receipts. */
-  constructor(taker: Taker, issuer: Endpoint | undefined, jobs: wire.TakenJob[], report: (error: Error) => void) {
+  /** `jobs` is not empty, and has just come. */
+  constructor(taker: Taker, jobs: wire.TakenJob[], report: (error: Error) => void) {
     this.#taker = taker;
-    this.#issuer = issuer;
     this.#lockMs = Math.min(...jobs.map((job) => job.lock_ms));
     this.#report = report;
     const until = performance.now() + this.#lockMs;
@@ -45,10 +41,9 @@ export class Hold {
   async #renew(): Promise<void> {
     const jobs = [...this.#locks.keys()];
     const acknowledge = jobs.map(({ receipt }) => ({ receipt, verdict: "renew" as const }));
-    const errors = await this.#taker.acknowledge(acknowledge, this.#issuer, this.#failures);
-    this.#failures = errors.some(Boolean) ? this.#failures + 1 : 0;
+    const errors = await this.#taker.acknowledge(acknowledge);
     for (const [index, job] of jobs.entries()) this.#onRenewal(job, errors[index]);
-    this.#renewAfter(this.#lockMs / (this.#failures > 0 ? 30 : 3));
+    this.#renewAfter(this.#lockMs / (errors.some(Boolean) ? 30 : 3));
   }
 
   #onRenewal(job: wire.TakenJob, error: RequestError | undefined): void {
@@ -56,7 +51,7 @@ export class Hold {
     if (until === undefined) return;
     if (!error) {
       this.#locks.set(job, performance.now() + this.#lockMs);
-    } else if (!isWorthRepeating(error, this.#issuer) || performance.now() > until) {
+    } else if (!error.retriable || performance.now() > until) {
       this.end(job);
       this.#report(new Error(`the lock on job ${job.id} was not renewed: ${error.message}`, { cause: error }));
     }

@@ -1,8 +1,7 @@
 // Acknowledgements that can share a request. One is in flight at a time, and the others gather for the next.
 
-import type { Endpoint } from "./endpoint.js";
 import type { RequestError } from "./errors.js";
-import { isWorthRepeating, JOBS_MAX } from "./take.js";
+import { JOBS_MAX } from "./take.js";
 import type * as wire from "./wire.js";
 
 /** The characters of reasons and results in a request. JSON takes up to six bytes for each, and a body has 256 KiB. */
@@ -21,13 +20,7 @@ export class Outbox {
   failures = 0;
   /** True during a request with its entries, and during the pause after a failed one. */
   isBusy = false;
-  /** The older node that alone knows their receipts. Without one, they go to any node. */
-  readonly issuer: Endpoint | undefined;
   readonly #entries: Entry[] = [];
-
-  constructor(issuer?: Endpoint) {
-    this.issuer = issuer;
-  }
 
   /** The acknowledgements that are not settled, also those in flight. */
   get size(): number {
@@ -54,7 +47,7 @@ export class Outbox {
     const inDoubt: Entry[] = [];
     for (const [index, entry] of this.#entries.splice(0, errors.length).entries()) {
       const error = errors[index];
-      if (error && isWorthRepeating(error, this.issuer) && now < entry.until) inDoubt.push(entry);
+      if (error?.retriable && now < entry.until) inDoubt.push(entry);
       else entry.settle(error);
     }
     this.#entries.push(...inDoubt);

@@ -6,7 +6,7 @@ import { optional, text } from "./check.js";
 import { Cluster } from "./cluster.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { Request } from "./endpoint.js";
-import { hasStatus, lacksField, unless } from "./errors.js";
+import { hasStatus, unless } from "./errors.js";
 import { Turns } from "./turns.js";
 import { warnOnce } from "./warn.js";
 import type * as wire from "./wire.js";
@@ -43,8 +43,6 @@ export interface SetUp {
   recreates?: boolean;
   /** True to keep a lower rate, which may be BullMQ's global rate limit. */
   keepsLowerRate?: boolean;
-  /** Throws if the node that has described the queue is unfit. */
-  check?(queue: wire.Queue): void;
 }
 
 type Wanted = Pick<SetUp, "rate" | "lock_ms"> & Pick<wire.Settings, "order_by_key">;
@@ -56,12 +54,11 @@ export class QueueApi {
   readonly #settings: Wanted;
   readonly #recreates: boolean;
   readonly #keepsLowerRate: boolean;
-  readonly #check: SetUp["check"];
   readonly #turns = new Turns(CALLS_MAX);
   #ready: Promise<void> | undefined;
 
   constructor(name: string, options: QueueBaseOptions, setUp: SetUp = {}) {
-    const { recreates = false, keepsLowerRate = false, check, ...settings } = setUp;
+    const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
     if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
       throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
     }
@@ -71,7 +68,6 @@ export class QueueApi {
     this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
     this.#recreates = recreates;
     this.#keepsLowerRate = keepsLowerRate;
-    this.#check = check;
   }
 
   /** Resolves once the queue is set up. After a failure, the next call begins again. */
@@ -126,15 +122,9 @@ export class QueueApi {
   }
 
   /** Creates a missing queue, but fails with 409 if a plain topic of its name is in use. */
-  async #put(settings: wire.Settings): Promise<Pick<wire.Queue, "settings">> {
-    const send = (body: object) =>
-      this.cluster.send<wire.Queue>({ method: "PUT", path: this.path(""), body: JSON.stringify(body) });
-    try {
-      return await send({ ...settings, convert: false });
-    } catch (error) {
-      if (!lacksField(error, "convert")) throw error;
-      return send(settings);
-    }
+  #put(settings: wire.Settings): Promise<Pick<wire.Queue, "settings">> {
+    const body = JSON.stringify({ ...settings, convert: false });
+    return this.cluster.send<wire.Queue>({ method: "PUT", path: this.path(""), body });
   }
 
   /** Changes nothing of an existing queue but the settings that the options name. */
@@ -145,7 +135,6 @@ export class QueueApi {
     try {
       // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
       const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
-      if (!queue && this.#check) await this.#describe();
       const { settings } = actual;
       if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await this.#put({ rate });
     } catch (error) {
@@ -155,11 +144,9 @@ export class QueueApi {
     }
   }
 
-  /** The queue, if it exists and this user may see it. Throws if it fails the check. */
-  async #describe(): Promise<wire.Queue | undefined> {
-    const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path: this.path("") }));
-    if (queue) this.#check?.(queue);
-    return queue;
+  /** The queue, if it exists and this user may see it. */
+  #describe(): Promise<wire.Queue | undefined> {
+    return unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path: this.path("") }));
   }
 
   #warnOfUnstored(error: Error): void {

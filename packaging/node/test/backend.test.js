@@ -6,16 +6,14 @@ import { test } from "node:test";
 import { Queue, Worker } from "bullmq";
 
 import { ottlaBackend } from "../dist/cjs/backend/index.js";
-import * as imitation from "../dist/cjs/bullmq/index.js";
 import { events, MockNode } from "./mock.js";
 
 const boom = () => Promise.reject(new Error("boom"));
 
-/** A node of this release with `count` jobs that have these options. */
+/** A node with `count` jobs that have these options. */
 async function nodeWithJobs(t, count, opts = {}) {
   const node = await MockNode.start(t);
-  node.intercept = ({ route }) =>
-    route === "GET" ? [200, { prioritized: 0, tracks_dead_jobs: true, settings: {} }] : undefined;
+  node.intercept = ({ route }) => (route === "GET" ? [200, { prioritized: 0, settings: {} }] : undefined);
   offer(node, count, opts);
   return node;
 }
@@ -50,15 +48,6 @@ test("removeOnFail travels with the reject, and a job's rule outranks its worker
   assert.deepEqual(rules, [{ count: 0 }, undefined, { count: 5, age_ms: 60_000 }]);
 });
 
-test("the backend refuses Ottla 0.5", async (t) => {
-  const node = await MockNode.start(t);
-  const queue = new Queue("mail", { connection: {} }, ottlaBackend(node.address));
-  t.after(() => queue.close());
-
-  await assert.rejects(queue.add("welcome", {}), /needs a later release than Ottla 0.5/);
-  assert.deepEqual(node.sent("POST /jobs"), []);
-});
-
 test("closing a queue does not fail the check that waitUntilFinished has left running", async (t) => {
   const node = await MockNode.start(t);
   const queue = new Queue("mail", { connection: {} }, ottlaBackend(node.address));
@@ -66,19 +55,4 @@ test("closing a queue does not fail the check that waitUntilFinished has left ru
   const check = queue.backend.isFinished("1", true);
   await queue.backend.close();
   assert.deepEqual(await check, [0, ""]);
-});
-
-test("ottla/bullmq repeats a reject without the rule that Ottla 0.5 lacks", async (t) => {
-  const node = await MockNode.start(t);
-  node.intercept = ({ body }) => body?.acknowledge?.[0].keep && [400, { message: "unknown field `keep`" }];
-  offer(node, 1, { removeOnFail: true });
-  const worker = new imitation.Worker("mail", boom, { connection: node.address });
-  t.after(() => worker.close(true));
-  await events(worker, "failed");
-
-  const verdicts = node.acknowledgements.map(({ verdict, keep }) => [verdict, keep]);
-  assert.deepEqual(verdicts, [
-    ["reject", { count: 0 }],
-    ["reject", undefined],
-  ]);
 });

@@ -13,8 +13,6 @@ export class MockNode extends EventEmitter {
   waiting = [];
   /** May return `[status, json]`, or a promise of that, in place of the usual response. */
   intercept = () => undefined;
-  /** True to reject the parameters of a take that 0.4 lacks. */
-  isOlder = false;
   #server = createServer((request, response) => this.#serve(request, response));
   #offset = 0;
 
@@ -62,11 +60,6 @@ export class MockNode extends EventEmitter {
     const route = `${incoming.method} ${url.pathname.replace("/api/v1/queues/mail", "")}`.trim();
     const body = JSON.parse((await text(incoming)) || "null");
     const request = { route, query: Object.fromEntries(url.searchParams), headers: incoming.headers, body };
-    if (this.isOlder && request.query.worker) {
-      return response
-        .writeHead(400)
-        .end(JSON.stringify({ message: "unknown field `worker`, expected one of `group`" }));
-    }
     this.requests.push(request);
     this.emit("request");
     const [status, json] = (await this.intercept(request)) ?? [200, await this.#usual(request)];

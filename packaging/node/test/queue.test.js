@@ -19,20 +19,13 @@ test("a missing queue is created, and an existing one gets only the settings tha
   assert.deepEqual(changes, [{ order_by_key: true, convert: false }, { convert: false }]);
 });
 
-test("a topic in use is not converted, and an older node is asked without that condition", async (t) => {
+test("a topic in use is not converted", async (t) => {
   const node = await MockNode.start(t);
-  const rejectPut = (response) => {
-    node.intercept = ({ route, body }) =>
-      (route === "GET" ? failure(404) : body?.convert === false && response) || undefined;
-  };
+  node.intercept = ({ route, body }) =>
+    (route === "GET" ? failure(404) : body?.convert === false && failure(409, "topic mail has records")) || undefined;
 
-  rejectPut(failure(409, "topic mail has records"));
   await assert.rejects(openQueue(t, node.address).add("a", 1), { status: 409 });
   assert.deepEqual(node.sent("POST /jobs"), []);
-
-  rejectPut(failure(400, "unknown field `convert`"));
-  await openQueue(t, node.address).waitUntilReady();
-  assert.deepEqual(node.sent("PUT").at(-1).body, {});
 });
 
 test("a setting that the user may neither see nor store is a warning", async (t) => {

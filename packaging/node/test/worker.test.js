@@ -128,32 +128,7 @@ for (const fault of ["kill", "hang"]) {
     await events(worker, "completed");
     assert.deepEqual(second.acknowledgements, [{ receipt: "first", verdict: "accept" }]);
   });
-
-  test(`after a ${fault} of an older node, no other gets its receipts`, async (t) => {
-    const [first, second] = await Promise.all([MockNode.start(t), MockNode.start(t)]);
-    first.isOlder = true;
-    first.offer({ value: "1", receipt: "first" });
-    second.offer({ value: "2", receipt: "second" });
-    const connection = { nodes: [first.address, second.address], silenceTimeout: 200 };
-    const worker = startWorker(t, connection, (job) => void (job.data === 1 && first[fault]()));
-
-    await events(worker, "completed");
-    assert.deepEqual(second.acknowledgements, [{ receipt: "second", verdict: "accept" }]);
-  });
 }
-
-test("an older node gets no receipts of a newer one", async (t) => {
-  const nodes = await Promise.all([1, 2, 3].map(() => MockNode.start(t)));
-  nodes[0].offer({});
-  nodes[1].isOlder = true;
-  const worker = startWorker(t, { nodes: nodes.map((node) => node.address) }, () => nodes[0].kill());
-
-  await events(worker, "completed");
-  assert.deepEqual(
-    nodes.map((node) => node.acknowledgements.length),
-    [0, 0, 1],
-  );
-});
 
 test("a lock is renewed at another node once its own is gone", async (t) => {
   const [first, second] = await Promise.all([MockNode.start(t), MockNode.start(t)]);

@@ -9,8 +9,6 @@ export declare class Cluster {
     get current(): Endpoint;
     get size(): number;
     get isClosed(): boolean;
-    /** The node for receipts that are valid anywhere, after so many `failures`. An older node would not know them. */
-    forReceipts(failures: number): Endpoint;
     /** Turns to the next node, unless another failed request has done so already. */
     leave(failed: Endpoint): void;
     /** Sends `request` to one node after the other, until one accepts or rejects it, or `retryTimeout` is over. */

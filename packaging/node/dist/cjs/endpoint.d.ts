@@ -14,9 +14,6 @@ export declare class Endpoint {
     constructor(url: URL, { urls, authorization, tls, silenceMs }: Connection);
     /** True if the address has ever led to a server. */
     get hasResponded(): boolean;
-    /** True if the node has lately shown to be of 0.4, whose takes have no ids, and whose receipts no other node knows. */
-    get isOlder(): boolean;
-    markAsOlder(): void;
     /** Sends `request` once, and resolves with the response's JSON. Rejects with a `RequestError`. */
     send<T>(request: Request): Promise<T>;
     /** Fails the requests in flight, and closes all connections. */

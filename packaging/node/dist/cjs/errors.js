@@ -5,7 +5,6 @@ exports.RequestError = exports.UnrecoverableError = void 0;
 exports.rejection = rejection;
 exports.isRetriable = isRetriable;
 exports.hasStatus = hasStatus;
-exports.lacksField = lacksField;
 exports.unless = unless;
 exports.toError = toError;
 const node_util_1 = require("node:util");
@@ -40,10 +39,6 @@ function isRetriable(error) {
 }
 function hasStatus(error, ...statuses) {
     return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
-}
-/** True if a node of an older release has rejected this field of a request. */
-function lacksField(error, field) {
-    return hasStatus(error, 400) && error.message.includes(`unknown field \`${field}\``);
 }
 /** Resolves with `undefined` if `request` is rejected with one of `statuses`. */
 async function unless(statuses, request) {

@@ -3,7 +3,7 @@
 //
 // One take is in flight at a time, for no more jobs than there are free slots. It carries the acknowledgements, so a busy
 // worker needs one request for a whole round of jobs. Those that cannot travel with a take, because a long poll is
-// waiting or only another node knows their receipts, go by themselves.
+// waiting, go by themselves.
 //
 // A take without a response may hold jobs. The next one repeats its id, and so gets them. A worker that wants no more
 // jobs repeats it too, and gives them back.
@@ -21,8 +21,7 @@ class Exchange {
     #taker;
     #runner;
     #running = new Map();
-    /** By the issuer of their receipts. */
-    #outboxes = new Map();
+    #outbox = new outbox_js_1.Outbox();
     #idleWaiters = [];
     #intake = "ready";
     /** The take that is waiting for a job. */
@@ -66,74 +65,62 @@ class Exchange {
                 this.#poll.hangUp.abort();
             if (this.#intake === "ready")
                 this.#beginTake();
-            for (const outbox of this.#outboxes.values())
-                this.#beginAcknowledgements(outbox);
+            this.#beginAcknowledgements();
         }
         if (this.#isStopped || this.#isIdle())
             for (const resolve of this.#idleWaiters.splice(0))
                 resolve();
     }
     #isIdle() {
-        const isSettled = this.#outboxes.values().every((outbox) => outbox.size === 0);
-        return this.#intake !== "taking" && !this.#lost && this.#running.size === 0 && isSettled;
+        return this.#intake !== "taking" && !this.#lost && this.#running.size === 0 && this.#outbox.size === 0;
     }
     #beginTake() {
         // If such a job crashes the process, it must not use up the attempts of others.
         for (const job of this.#running.keys())
             if (job.isolate)
                 return;
-        const endpoint = this.#taker.cluster.current;
-        const outbox = this.#outbox(endpoint.isOlder ? endpoint : undefined);
-        const entries = outbox.next();
-        // A job keeps its slot until its acknowledgement is sent, unless that waits for another node.
-        const free = this.#runner.slots() - this.#running.size - (outbox.size - entries.length);
+        const entries = this.#outbox.next();
+        // A job keeps its slot until its acknowledgement is sent.
+        const free = this.#runner.slots() - this.#running.size - (this.#outbox.size - entries.length);
         if (free > 0)
-            void this.#take(endpoint, outbox, entries, Math.min(free, take_js_1.JOBS_MAX));
+            void this.#take(entries, Math.min(free, take_js_1.JOBS_MAX));
         else if (this.#lost && this.#runner.slots() <= this.#running.size)
-            this.#recall(this.#lost, outbox);
+            this.#recall(this.#lost);
     }
-    #recall(lost, outbox) {
-        const { cluster } = this.#taker;
-        const endpoint = cluster.forReceipts(lost.recalls);
-        if (endpoint.isOlder || lost.recalls++ >= RECALLS_MAX * cluster.size)
+    #recall(lost) {
+        if (lost.recalls++ >= RECALLS_MAX * this.#taker.cluster.size)
             this.#lost = undefined;
         else
-            void this.#take(endpoint, outbox, [], 0);
+            void this.#take([], 0);
     }
-    #beginAcknowledgements(outbox) {
-        const acknowledge = outbox.next().map((entry) => entry.acknowledgement);
+    #beginAcknowledgements() {
+        const acknowledge = this.#outbox.next().map((entry) => entry.acknowledgement);
         if (acknowledge.length === 0)
             return;
-        void this.#settle(outbox, this.#taker.acknowledge(acknowledge, outbox.issuer, outbox.failures));
+        void this.#settle(this.#taker.acknowledge(acknowledge));
     }
-    async #take(endpoint, outbox, entries, max) {
+    async #take(entries, max) {
+        const endpoint = this.#taker.cluster.current;
         const id = this.#lost?.id ?? (0, node_crypto_1.randomUUID)();
         const waitMs = max > 0 ? this.#runner.onTaking(entries.length === 0) : 0;
         const hangUp = waitMs > 0 ? new AbortController() : undefined;
         this.#intake = "taking";
         this.#poll = hangUp && { max, hangUp };
         const acknowledge = entries.map((entry) => entry.acknowledgement);
-        const request = {
-            acknowledge,
-            issuer: outbox.issuer,
-            max,
-            id,
-            wait: hangUp && { ms: waitMs, signal: hangUp.signal },
-        };
+        const request = { acknowledge, max, id, wait: hangUp && { ms: waitMs, signal: hangUp.signal } };
         const taking = this.#taker.take(endpoint, request).finally(() => {
             this.#poll = undefined;
         });
         if (entries.length > 0) {
             const errors = taking.then(({ errors }) => errors).catch((error) => entries.map(() => error));
-            void this.#settle(outbox, errors);
+            void this.#settle(errors);
         }
         try {
             const taken = await taking;
             if (taken.failure)
                 throw taken.failure;
             this.#failedTakes = 0;
-            if (!taken.issuer)
-                this.#lost = undefined;
+            this.#lost = undefined;
             if (!this.#isStopped)
                 this.#onJobs(taken, max);
             if (!this.#isStopped && max > 0)
@@ -141,7 +128,7 @@ class Exchange {
         }
         catch (thrown) {
             const error = thrown;
-            if (error.retriable && error.code !== "ECONNREFUSED" && !endpoint.isOlder)
+            if (error.retriable && error.code !== "ECONNREFUSED")
                 this.#lost ??= { id, recalls: 0 };
             if (max > 0)
                 this.#runner.onTaken(undefined);
@@ -158,7 +145,8 @@ class Exchange {
         this.wake();
         await this.#taker.cluster.pause((0, cluster_js_1.pauseMs)(++this.#failedTakes));
     }
-    async #settle(outbox, errors) {
+    async #settle(errors) {
+        const outbox = this.#outbox;
         outbox.isBusy = true;
         outbox.settle(await errors);
         if (outbox.failures > 0)
@@ -166,18 +154,18 @@ class Exchange {
         outbox.isBusy = false;
         this.wake();
     }
-    #onJobs({ jobs, issuer }, max) {
+    #onJobs({ jobs }, max) {
         if (jobs.length === 0)
             return;
-        const hold = new hold_js_1.Hold(this.#taker, issuer, jobs, (error) => this.#runner.onError(error));
+        const hold = new hold_js_1.Hold(this.#taker, jobs, (error) => this.#runner.onError(error));
         for (const job of jobs)
             this.#running.set(job, hold);
         // A repeat returns all jobs of its take, even if the worker has fewer slots by now.
         for (const [index, job] of jobs.entries()) {
-            void this.#finish(job, index < max ? this.#runner.run(job) : exports.GIVEN_BACK, hold, this.#outbox(issuer));
+            void this.#finish(job, index < max ? this.#runner.run(job) : exports.GIVEN_BACK, hold);
         }
     }
-    async #finish(job, running, hold, outbox) {
+    async #finish(job, running, hold) {
         const outcome = await running;
         const until = hold.end(job);
         this.#running.delete(job);
@@ -190,10 +178,7 @@ class Exchange {
                 return onConfirmed();
             onUnconfirmed(new Error(`the end of job ${job.id} is not confirmed, so it may run again: ${cause.message}`, { cause }));
         };
-        outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until, settle });
-    }
-    #outbox(issuer) {
-        return this.#outboxes.getOrInsertComputed(issuer, () => new outbox_js_1.Outbox(issuer));
+        this.#outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until, settle });
     }
 }
 exports.Exchange = Exchange;

@@ -2,20 +2,16 @@
 // Renews the locks on the jobs of one take while they run.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Hold = void 0;
-const take_js_1 = require("./take.js");
 class Hold {
     #taker;
-    #issuer;
     #lockMs;
     #report;
     /** The running jobs, each with the end of its lock by `performance.now()`. */
     #locks;
-    #failures = 0;
     #timer;
-    /** `jobs` is not empty, and has just come. `issuer` is their node, if no other knows their receipts. */
-    constructor(taker, issuer, jobs, report) {
+    /** `jobs` is not empty, and has just come. */
+    constructor(taker, jobs, report) {
         this.#taker = taker;
-        this.#issuer = issuer;
         this.#lockMs = Math.min(...jobs.map((job) => job.lock_ms));
         this.#report = report;
         const until = performance.now() + this.#lockMs;
@@ -40,11 +36,10 @@ class Hold {
     async #renew() {
         const jobs = [...this.#locks.keys()];
         const acknowledge = jobs.map(({ receipt }) => ({ receipt, verdict: "renew" }));
-        const errors = await this.#taker.acknowledge(acknowledge, this.#issuer, this.#failures);
-        this.#failures = errors.some(Boolean) ? this.#failures + 1 : 0;
+        const errors = await this.#taker.acknowledge(acknowledge);
         for (const [index, job] of jobs.entries())
             this.#onRenewal(job, errors[index]);
-        this.#renewAfter(this.#lockMs / (this.#failures > 0 ? 30 : 3));
+        this.#renewAfter(this.#lockMs / (errors.some(Boolean) ? 30 : 3));
     }
     #onRenewal(job, error) {
         const until = this.#locks.get(job);
@@ -53,7 +48,7 @@ class Hold {
         if (!error) {
             this.#locks.set(job, performance.now() + this.#lockMs);
         }
-        else if (!(0, take_js_1.isWorthRepeating)(error, this.#issuer) || performance.now() > until) {
+        else if (!error.retriable || performance.now() > until) {
             this.end(job);
             this.#report(new Error(`the lock on job ${job.id} was not renewed: ${error.message}`, { cause: error }));
         }

@@ -10,12 +10,7 @@ class Outbox {
     failures = 0;
     /** True during a request with its entries, and during the pause after a failed one. */
     isBusy = false;
-    /** The older node that alone knows their receipts. Without one, they go to any node. */
-    issuer;
     #entries = [];
-    constructor(issuer) {
-        this.issuer = issuer;
-    }
     /** The acknowledgements that are not settled, also those in flight. */
     get size() {
         return this.#entries.length;
@@ -39,7 +34,7 @@ class Outbox {
         const inDoubt = [];
         for (const [index, entry] of this.#entries.splice(0, errors.length).entries()) {
             const error = errors[index];
-            if (error && (0, take_js_1.isWorthRepeating)(error, this.issuer) && now < entry.until)
+            if (error?.retriable && now < entry.until)
                 inDoubt.push(entry);
             else
                 entry.settle(error);

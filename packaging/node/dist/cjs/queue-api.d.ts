@@ -20,8 +20,6 @@ export interface SetUp {
     recreates?: boolean;
     /** True to keep a lower rate, which may be BullMQ's global rate limit. */
     keepsLowerRate?: boolean;
-    /** Throws if the node that has described the queue is unfit. */
-    check?(queue: wire.Queue): void;
 }
 export declare class QueueApi {
     #private;

@@ -9,13 +9,11 @@ export declare const JOBS_MAX = 100;
 export declare const POLL_MS = 15000;
 export interface Take {
     acknowledge: wire.Acknowledgement[];
-    /** The older node that has issued their receipts. */
-    issuer?: Endpoint;
     /** The most jobs to take; 0 for none. */
     max: number;
     /** A take with the same id returns the jobs that this one has got. */
     id?: string;
-    /** Present to wait for a job. The signal hangs up, unless the node is an older one. */
+    /** Present to wait for a job. The signal hangs up. */
     wait?: {
         ms: number;
         signal: AbortSignal;
@@ -23,8 +21,6 @@ export interface Take {
 }
 export interface Taken {
     jobs: wire.TakenJob[];
-    /** The node, if no other knows the receipts of `jobs`. */
-    issuer: Endpoint | undefined;
     /** For each acknowledgement its error, or `undefined` if it is confirmed. */
     errors: (RequestError | undefined)[];
     /** Present if the acknowledgements were applied, and the take itself has failed. */
@@ -34,11 +30,9 @@ export declare class Taker {
     #private;
     readonly cluster: Cluster;
     constructor(api: QueueApi, name?: string);
-    /** Sends the request to `endpoint` once; or again, if that turns out to be an older node. */
-    take(endpoint: Endpoint, take: Take): Promise<Taken>;
-    /** Sends acknowledgements by themselves, after so many `failures` in a row. Resolves with the error of each. */
-    acknowledge(acknowledge: wire.Acknowledgement[], issuer: Endpoint | undefined, failures: number): Promise<(RequestError | undefined)[]>;
+    /** Sends the request to `endpoint` once. */
+    take(endpoint: Endpoint, { acknowledge, max, id, wait }: Take): Promise<Taken>;
+    /** Sends acknowledgements by themselves. Resolves with the error of each. */
+    acknowledge(acknowledge: wire.Acknowledgement[]): Promise<Taken["errors"]>;
 }
 export declare function defaultWorkerName(): string;
-/** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */
-export declare function isWorthRepeating(error: RequestError, issuer: Endpoint | undefined): boolean;

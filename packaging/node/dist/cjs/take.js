@@ -3,7 +3,6 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Taker = exports.POLL_MS = exports.JOBS_MAX = void 0;
 exports.defaultWorkerName = defaultWorkerName;
-exports.isWorthRepeating = isWorthRepeating;
 const node_crypto_1 = require("node:crypto");
 const node_os_1 = require("node:os");
 const errors_js_1 = require("./errors.js");
@@ -11,11 +10,6 @@ const errors_js_1 = require("./errors.js");
 exports.JOBS_MAX = 100;
 /** The longest wait of a long poll. */
 exports.POLL_MS = 15_000;
-/** The same at an older node. It is short, because closing waits for it: jobs in a lost response lose an attempt. */
-const OLDER_POLL_MS = 1000;
-/** The message of an older node about the parameters that it lacks. */
-const UNKNOWN_PARAMETER = /unknown field `(id|worker)`/;
-const MISDIRECTED = 421;
 class Taker {
     cluster;
     #api;
@@ -25,62 +19,38 @@ class Taker {
         this.#api = api;
         this.#name = name;
     }
-    /** Sends the request to `endpoint` once; or again, if that turns out to be an older node. */
-    async take(endpoint, take) {
-        if (endpoint.isOlder)
-            return this.#send(endpoint, take, true);
-        try {
-            return await this.#send(endpoint, take, false);
-        }
-        catch (error) {
-            // Ottla 0.5 keeps all dead jobs. Readers hide those that a rule has dropped.
-            if ((0, errors_js_1.lacksField)(error, "keep") && take.acknowledge.some(({ keep }) => keep)) {
-                return this.take(endpoint, { ...take, acknowledge: take.acknowledge.map(({ keep, ...rest }) => rest) });
-            }
-            if (!(0, errors_js_1.hasStatus)(error, 400) || !UNKNOWN_PARAMETER.test(error.message))
-                throw error;
-            endpoint.markAsOlder();
-            if (take.acknowledge.length === 0 || take.issuer)
-                return this.#send(endpoint, take, true);
-            throw (0, errors_js_1.rejection)(MISDIRECTED, "a node of an older release does not know the receipts of a newer one");
-        }
-    }
-    /** Sends acknowledgements by themselves, after so many `failures` in a row. Resolves with the error of each. */
-    async acknowledge(acknowledge, issuer, failures) {
-        const endpoint = issuer ?? this.cluster.forReceipts(failures);
-        const errors = await this.take(endpoint, { acknowledge, issuer, max: 0 }).then((taken) => taken.errors, (error) => acknowledge.map(() => error));
-        if (errors.some((error) => error?.retriable))
-            this.cluster.leave(endpoint);
-        return errors;
-    }
-    async #send(endpoint, { acknowledge, max, id, wait }, isOlder) {
+    /** Sends the request to `endpoint` once. */
+    async take(endpoint, { acknowledge, max, id, wait }) {
         // Destroyed agents would still open connections.
         if (this.cluster.isClosed)
             throw (0, errors_js_1.rejection)(410, "the worker is closed");
-        const waitMs = wait && Math.min(wait.ms, isOlder ? OLDER_POLL_MS : exports.POLL_MS);
-        const query = { max, wait: waitMs && waitMs / 1000, ...(!isOlder && { id, worker: this.#name }) };
+        const waitMs = wait && Math.min(wait.ms, exports.POLL_MS);
+        const query = { max, wait: waitMs && waitMs / 1000, id, worker: this.#name };
         const response = await endpoint.send({
             method: "POST",
             path: this.#api.path("/take", query),
             body: acknowledge.length > 0 ? JSON.stringify({ acknowledge }) : undefined,
             waitMs,
-            signal: isOlder ? undefined : wait?.signal,
+            signal: wait?.signal,
         });
         return {
             jobs: response.jobs,
-            issuer: isOlder ? endpoint : undefined,
             errors: acknowledge.map((_, index) => errorOf(response.acknowledged?.[index] ?? { status: 502 })),
             failure: errorOf(response.take_failure ?? { status: 200 }),
         };
+    }
+    /** Sends acknowledgements by themselves. Resolves with the error of each. */
+    async acknowledge(acknowledge) {
+        const endpoint = this.cluster.current;
+        const errors = await this.take(endpoint, { acknowledge, max: 0 }).then((taken) => taken.errors, (error) => acknowledge.map(() => error));
+        if (errors.some((error) => error?.retriable))
+            this.cluster.leave(endpoint);
+        return errors;
     }
 }
 exports.Taker = Taker;
 function defaultWorkerName() {
     return `${(0, node_os_1.hostname)()}-${process.pid}-${(0, node_crypto_1.randomBytes)(2).toString("hex")}`;
-}
-/** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */
-function isWorthRepeating(error, issuer) {
-    return error.status === MISDIRECTED || (error.retriable && !(issuer && error.code === "ECONNREFUSED"));
 }
 function errorOf({ status, error }) {
     return status === 200 ? undefined : (0, errors_js_1.rejection)(status, error?.message ?? `status ${status}`);

@@ -4,9 +4,8 @@ import { EventEmitter } from "node:events";
 
 import type { QueueEventsOptions, QueueOptions, WorkerOptions } from "bullmq";
 
-import { type Status, Store, storesDeaths } from "../bullmq/store.js";
+import { type Status, Store } from "../bullmq/store.js";
 import type { ConnectionOptions } from "../connection.js";
-import type * as wire from "../wire.js";
 import { Events } from "./events.js";
 import { Intake } from "./intake.js";
 import { missingJob } from "./json.js";
@@ -42,7 +41,7 @@ export abstract class Base extends EventEmitter {
     const { name, options, role, emitter, connection, local } = owner;
     const settings = role === "worker" ? workerSettings(options) : undefined;
     this.owner = owner;
-    this.store = new Store(name, { connection, prefix: options.prefix || undefined }, { ...settings?.setUp, check });
+    this.store = new Store(name, { connection, prefix: options.prefix || undefined }, settings?.setUp);
     this.qualifiedName = `${this.store.prefix}:${name}`;
 
     const report = (error: Error) => void (this.store.api.cluster.isClosed || this.emit("error", error));
@@ -94,12 +93,4 @@ export abstract class Base extends EventEmitter {
     await this.store.close();
     this.emit("close");
   }
-}
-
-/** Ottla 0.5 would lose priorities, and bring back removed jobs. */
-function check(queue: wire.Queue): void {
-  if (!storesDeaths(queue))
-    throw new Error(
-      "ottla/bullmq-backend needs a later release than Ottla 0.5: upgrade all nodes, and run `ottla cluster upgrade`",
-    );
 }

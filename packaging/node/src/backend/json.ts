@@ -59,7 +59,7 @@ export function notInState(jobId: string, state: string, command: string): Error
   return coded(`Job ${jobId} is not in the ${state} state. ${command}`, CODES.state);
 }
 
-/** A worker drops a scheduler's job that has neither `pattern` nor `every`, which ottla 0.5 did not store with it. */
+/** A worker drops a scheduler's job that has neither `pattern` nor `every`, which a stored job may lack. */
 function repeatOptionsOf({ pattern, tz, every, startDate, endDate }: Repeat): object {
   return { pattern, tz, every: pattern ? undefined : (every ?? Infinity), startDate, endDate };
 }

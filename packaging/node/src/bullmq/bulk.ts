@@ -1,6 +1,5 @@
 // The changes to many jobs of a queue at once.
 
-import { unless } from "../errors.js";
 import type { Place } from "../wire.js";
 import { type FinishedState, finishedState } from "./finished.js";
 import { jobOfStatus } from "./job.js";
@@ -8,7 +7,7 @@ import { type JobType, Listing, readAll } from "./listing.js";
 import { labelOf } from "./options.js";
 import { retry } from "./retry.js";
 import { jobKey, Schedulers } from "./schedulers.js";
-import { idOf, inBatches, type Status, type Store, storesDeaths } from "./store.js";
+import { idOf, inBatches, type Status, type Store } from "./store.js";
 import { unsupported } from "./unsupported.js";
 
 const RETRIED_AT_A_TIME = 100;
@@ -23,8 +22,8 @@ export class Bulk {
   /** Removes the waiting and the prioritized jobs, and with `delayed` those too. A scheduler keeps its next job. */
   async drain(delayed: boolean): Promise<void> {
     if (!(await this.#wouldDrainScheduled(delayed))) {
-      // Ottla 0.5 lacks the route.
-      if (await unless([404, 405], this.#store.api.call("POST", "/drain", JSON.stringify({ delayed })))) return;
+      await this.#store.api.call("POST", "/drain", JSON.stringify({ delayed }));
+      return;
     }
 
     const listing = new Listing(this.#store);
@@ -51,8 +50,8 @@ export class Bulk {
       : await this.#unscheduled((await readAll(items)).filter(isOld));
 
     // The jobs that a rule has dropped would be the latest again.
-    const hasHidden = type === "completed" || (type === "failed" && !storesDeaths(await listing.queue()));
-    const dropped = hasHidden && old.length > 0 ? [...(await listing.finished()).dropped[type].values()] : [];
+    const hasHidden = type === "completed" && old.length > 0;
+    const dropped = hasHidden ? [...(await listing.finished()).dropped.completed.values()] : [];
     const hidden = await readAll(dropped.map((place) => ({ ...place, read: () => store.at(place) })));
     await store.removeAll(hidden);
 

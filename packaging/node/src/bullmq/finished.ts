@@ -1,7 +1,7 @@
 // The completed and the failed jobs that a queue remembers, without those that `removeOnComplete` and `removeOnFail` drop.
 //
 // A worker only notes its rule in a job's ending, because a request to remove each job would cost more than the job.
-// Readers apply the rules, in the order in which the jobs have ended. Nodes after 0.5 apply `removeOnFail` themselves.
+// Readers apply the rules, in the order in which the jobs have ended. Nodes apply `removeOnFail` themselves.
 
 import type { QueueApi } from "../queue-api.js";
 import type * as wire from "../wire.js";
@@ -13,7 +13,6 @@ const PAGE_JOBS = 1000;
 
 export interface Entry extends wire.Place {
   finishedOn: number;
-  isDying: boolean;
 }
 
 /** A job that `removeOnFail` has removed as it failed is cancelled for a node, but has its failure to report. */
@@ -29,8 +28,6 @@ export class Finished {
   readonly kept = { completed: new Map<string, Entry>(), failed: new Map<string, Entry>() };
   /** Those that a rule has dropped. A node still has them. */
   readonly dropped = { completed: new Map<string, Entry>(), failed: new Map<string, Entry>() };
-  /** The jobs that are open again, or were removed. */
-  readonly others = new Set<string>();
   readonly #api: QueueApi;
   #cursor = "0:0";
   #updating: Promise<unknown> = Promise.resolve();
@@ -59,12 +56,12 @@ export class Finished {
 
   #apply(status: wire.Job): void {
     const { id, partition, offset } = status;
-    for (const jobs of [...Object.values(this.kept), ...Object.values(this.dropped), this.others]) jobs.delete(id);
+    for (const jobs of [...Object.values(this.kept), ...Object.values(this.dropped)]) jobs.delete(id);
     const state = finishedState(status);
-    if (!state) return void this.others.add(id);
+    if (!state) return;
 
     const { finishedOn = 0, keep: { count = Infinity, age = Infinity } = {} } = endingOf(status);
-    const entry = { partition, offset, finishedOn, isDying: status.state === "dying" };
+    const entry = { partition, offset, finishedOn };
     const [kept, dropped] = [this.kept[state], this.dropped[state]];
     if (count === 0) return void dropped.set(id, entry);
     kept.set(id, entry);

@@ -8,7 +8,7 @@ import type * as wire from "../wire.js";
 import { Finished } from "./finished.js";
 import { type JobState, priorityOf, stateOf } from "./job.js";
 import { endingOf } from "./notes.js";
-import { inBatches, type Status, type Store, storesDeaths } from "./store.js";
+import { inBatches, type Status, type Store } from "./store.js";
 import { unsupported } from "./unsupported.js";
 
 export type JobType = JobState | "wait" | "paused";
@@ -22,9 +22,6 @@ export const STATES: JobState[] = [
   "waiting",
   "waiting-children",
 ];
-
-/** Ottla 0.5 does not count the jobs with a priority. If so many waiting ones have none, the others are not read. */
-const COUNTED_MAX = 5000;
 
 /** The open jobs that a node lists. */
 const OPEN_MAX = 1000;
@@ -81,11 +78,10 @@ export class Listing {
     const state = checked(type);
     if (state === "completed") return (await this.all(state)).length;
     if (state === "failed") return this.#countFailed();
-    const { active, delayed, retrying, waiting, prioritized: counted } = await this.queue();
+    const { active, delayed, retrying, waiting, prioritized } = await this.queue();
     if (state === "active") return active;
     if (state === "delayed") return delayed + retrying;
     if (state !== "waiting" && state !== "prioritized") return 0;
-    const prioritized = counted ?? (await this.priorities()).length;
     return state === "waiting" ? Math.max(0, waiting - prioritized) : prioritized;
   }
 
@@ -157,7 +153,7 @@ export class Listing {
 
   async #countFailed(): Promise<number> {
     let queue = await this.queue();
-    if (!storesDeaths(queue) || queue.dead === null) return (await this.all("failed")).length;
+    if (queue.dead === null) return (await this.all("failed")).length;
     if (queue.dying > 0) queue = await this.#dying().then(() => this.#describe());
     return (queue.dead ?? 0) + queue.dying;
   }
@@ -175,26 +171,12 @@ export class Listing {
   }
 
   async *#failed(): AsyncGenerator<Item> {
-    if (!storesDeaths(await this.queue())) return yield* this.#failedOnOlderNode();
     const dying = (await this.#dying()).reverse();
     yield* dying.map((job) => this.#item({ ...job, finishedOn: Date.now() }));
     for await (const dead of this.#store.letters()) {
       const { finishedOn, keep } = endingOf(dead);
-      // Before the upgrade, `removeOnFail` has only hidden its job.
+      // An untracked letter may be of a job that `removeOnFail` has only hidden.
       if (keep?.count !== 0 && !dying.some(({ id }) => id === dead.id)) yield this.#itemOfLetter(dead, finishedOn);
-    }
-  }
-
-  /** The dead letters outlast the queue's memory of how its jobs have ended, which tells the outdated ones. */
-  async *#failedOnOlderNode(): AsyncGenerator<Item> {
-    const { kept, dropped, others } = await this.finished();
-    const seen = new Set<string>();
-    for (const [id, entry] of [...kept.failed].reverse()) if (entry.isDying && seen.add(id)) yield this.#item(entry);
-    for await (const dead of this.#store.letters()) {
-      const { id } = dead;
-      if (seen.has(id) || dropped.failed.has(id) || others.has(id) || kept.completed.has(id)) continue;
-      seen.add(id);
-      yield this.#itemOfLetter(dead, kept.failed.get(id)?.finishedOn);
     }
   }
 
@@ -233,11 +215,8 @@ export class Listing {
 
   async #readPriorities(): Promise<number[]> {
     const priorities: number[] = [];
-    let read = 0;
-    const { waiting, prioritized } = await this.queue();
-    if ((prioritized ?? waiting) === 0) return priorities;
+    if ((await this.queue()).prioritized === 0) return priorities;
     for await (const job of this.backlog("waiting")) {
-      if (prioritized === undefined && ++read > COUNTED_MAX && priorities.length === 0) break;
       const priority = await this.#priorityOf(job);
       if (priority > 0) priorities.push(priority);
     }

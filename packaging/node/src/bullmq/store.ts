@@ -4,7 +4,7 @@
 
 import { Adder } from "../adder.js";
 import { text } from "../check.js";
-import { lacksField, unless } from "../errors.js";
+import { unless } from "../errors.js";
 import { headerValue } from "../job-options.js";
 import { pages, whole } from "../lists.js";
 import { QueueApi, type SetUp } from "../queue-api.js";
@@ -13,12 +13,14 @@ import { DEFAULT_PREFIX, type QueueBaseOptions } from "./base.js";
 import { Finished, finishedState } from "./finished.js";
 import { endingOf } from "./notes.js";
 import { deduplicationKey, labelOf } from "./options.js";
-import { unsupported } from "./unsupported.js";
 
 const NUMBERED = /^(?:(?<partition>\d{1,9}):)?(?<number>[1-9]\d{0,14})$/;
 
 /** The time after which the finished jobs are read again, so that those which the queue has forgotten leave the memory. */
 const FINISHED_AGE_MS = 60_000;
+
+/** The items that `inBatches` changes at a time. */
+const BATCH_ITEMS = 16;
 
 /** The states of jobs that are gone, as BullMQ sees it. */
 const GONE = ["cancelled", "skipped", "finished"];
@@ -102,7 +104,7 @@ export class Store {
     const isOldDeath = finishedState(status) === "failed" && !(await this.#isStoredDeath(status));
     const removed = await unless([409], this.api.call<wire.Job>("POST", `${routeOf(status)}/remove`));
     if (!removed) return false;
-    if (isOldDeath) await this.#endLetter(status, removed);
+    if (isOldDeath) await this.#endLetter(status);
     return true;
   }
 
@@ -139,20 +141,13 @@ export class Store {
   }
 
   /** Limits the jobs that all workers together hold. 0 removes the limit. */
-  async setConcurrency(concurrency: number): Promise<void> {
-    try {
-      await this.api.configure({ concurrency });
-    } catch (error) {
-      throw lacksField(error, "concurrency") ? unsupported("setGlobalConcurrency on Ottla 0.5", "upgrade it") : error;
-    }
+  setConcurrency(concurrency: number): Promise<void> {
+    return this.api.configure({ concurrency });
   }
 
   /** Removes jobs in any state, and resolves with false for each active one. */
-  async removeAll(jobs: Status[]): Promise<boolean[]> {
-    const hasDead = jobs.length > 1 && jobs.some((job) => finishedState(job) === "failed");
-    // In Ottla 0.5, dead letters that end at the same time overwrite each other's committed offset.
-    const isSerial = hasDead && !storesDeaths(await this.api.call<wire.Queue>("GET", ""));
-    return inBatches(jobs, (job) => this.remove(job), isSerial ? 1 : undefined);
+  removeAll(jobs: Status[]): Promise<boolean[]> {
+    return inBatches(jobs, (job) => this.remove(job));
   }
 
   /** Deletes the queue with its topics and groups. The next call creates it again. */
@@ -199,27 +194,16 @@ export class Store {
     return Boolean((await this.at(status, status.state === "dying" ? 15 : undefined))?.letter);
   }
 
-  /** Ends the letter that Ottla 0.5 has written of a job which is removed by now. */
-  async #endLetter(status: Status, removed: wire.Job): Promise<void> {
+  /** Ends the untracked letter of a job which is removed by now. */
+  async #endLetter(status: Status): Promise<void> {
     const letter = status.letter ?? (await this.#letterOf(status));
-    if (!letter) return;
-    if (storesDeaths(await this.api.call<wire.Queue>("GET", ""))) {
-      await unless([404], this.api.call("POST", "/purge", JSON.stringify({ dead: true, letter })));
-    } else if (removed.record) {
-      // A redrive ends a letter, and does not bring back a removed job. Without the record it would add a copy.
-      await unless([404], this.api.call("POST", "/redrive", JSON.stringify(letter)));
-    }
+    if (letter) await unless([404], this.api.call("POST", "/purge", JSON.stringify({ dead: true, letter })));
   }
 
   async #letterOf({ id }: Status): Promise<wire.Place | undefined> {
     for await (const dead of this.letters()) if (dead.id === id) return dead.letter;
     return undefined;
   }
-}
-
-/** False until an upgrade from Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
-export function storesDeaths(queue: wire.Queue): boolean {
-  return queue.tracks_dead_jobs === true;
 }
 
 /** BullMQ's id of the job at `place`. */
@@ -231,10 +215,10 @@ export function idOf({ partition, offset }: wire.Place, record: wire.Record | nu
 }
 
 /** Applies `change` to each item, a few at a time. */
-export async function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>, size = 16) {
+export async function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>) {
   const results: Result[] = [];
-  for (let start = 0; start < items.length; start += size) {
-    results.push(...(await Promise.all(items.slice(start, start + size).map(change))));
+  for (let start = 0; start < items.length; start += BATCH_ITEMS) {
+    results.push(...(await Promise.all(items.slice(start, start + BATCH_ITEMS).map(change))));
   }
   return results;
 }

@@ -106,38 +106,7 @@ class Queues:
         drained = unless(
             404, lambda: self._cluster.send(Request("POST", f"/queues/{topic}/drain", body={"delayed": True}))
         )
-        return self._purge_singly(topic) if drained is None else int(drained["purged"])
-
-    def _purge_singly(self, topic: str) -> int:
-        """For a node that cannot drain a queue."""
-        size = self.size(topic)
-        if size is None:
-            return 0
-        dropped = 0
-        # The size bounds the loop while producers go on.
-        while dropped < size and (jobs := self.take_now(topic, min(size - dropped, JOBS_MAX))):
-            verdicts = [(job["receipt"], Verdict(verdict="accept")) for job in jobs]
-            self._cluster.send(self._request(Take(topic, verdicts=verdicts)))
-            dropped += len(jobs)
-
-        # Takes are quicker, but get nothing from a queue that is paused or at its rate limit.
-        states = ("waiting", "delayed") if dropped < size else ("delayed",)
-        return dropped + sum(self._cancel(topic, job_id) for state in states for job_id in self._list(topic, state))
-
-    def _list(self, topic: str, state: str) -> list[str]:
-        job_ids: list[str] = []
-        query: dict[str, object] = {"state": state, "limit": 1000}
-        while True:
-            page = self._cluster.send(Request("GET", f"/queues/{topic}/jobs", query))
-            job_ids += (job["id"] for job in page["items"])
-            if page["cursor"] is None:
-                return job_ids
-            query["cursor"] = page["cursor"]
-
-    def _cancel(self, topic: str, job_id: str) -> bool:
-        _, partition, offset = job_id.split(":")
-        request = Request("POST", f"/queues/{topic}/jobs/{partition}/{offset}/cancel")
-        return unless(409, lambda: self._cluster.send(request)) is not None
+        return 0 if drained is None else int(drained["purged"])
 
     def _request(self, take: Take) -> Request:
         query = {"max": take.max, "worker": self._worker, **({"id": take.take_id} if take.take_id else {})}

@@ -25,7 +25,7 @@ class Base extends node_events_1.EventEmitter {
         const { name, options, role, emitter, connection, local } = owner;
         const settings = role === "worker" ? (0, options_js_1.workerSettings)(options) : undefined;
         this.owner = owner;
-        this.store = new store_js_1.Store(name, { connection, prefix: options.prefix || undefined }, { ...settings?.setUp, check });
+        this.store = new store_js_1.Store(name, { connection, prefix: options.prefix || undefined }, settings?.setUp);
         this.qualifiedName = `${this.store.prefix}:${name}`;
         const report = (error) => void (this.store.api.cluster.isClosed || this.emit("error", error));
         this.worker = settings && { settings, intake: new intake_js_1.Intake(this.store, local, settings, report) };
@@ -70,8 +70,3 @@ class Base extends node_events_1.EventEmitter {
     }
 }
 exports.Base = Base;
-/** Ottla 0.5 would lose priorities, and bring back removed jobs. */
-function check(queue) {
-    if (!(0, store_js_1.storesDeaths)(queue))
-        throw new Error("ottla/bullmq-backend needs a later release than Ottla 0.5: upgrade all nodes, and run `ottla cluster upgrade`");
-}

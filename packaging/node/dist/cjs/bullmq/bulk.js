@@ -2,7 +2,6 @@
 // The changes to many jobs of a queue at once.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Bulk = void 0;
-const errors_js_1 = require("../errors.js");
 const finished_js_1 = require("./finished.js");
 const job_js_1 = require("./job.js");
 const listing_js_1 = require("./listing.js");
@@ -20,9 +19,8 @@ class Bulk {
     /** Removes the waiting and the prioritized jobs, and with `delayed` those too. A scheduler keeps its next job. */
     async drain(delayed) {
         if (!(await this.#wouldDrainScheduled(delayed))) {
-            // Ottla 0.5 lacks the route.
-            if (await (0, errors_js_1.unless)([404, 405], this.#store.api.call("POST", "/drain", JSON.stringify({ delayed }))))
-                return;
+            await this.#store.api.call("POST", "/drain", JSON.stringify({ delayed }));
+            return;
         }
         const listing = new listing_js_1.Listing(this.#store);
         const jobs = [];
@@ -48,8 +46,8 @@ class Bulk {
             ? await (0, listing_js_1.readAll)(items.filter(({ finishedOn = 0 }) => finishedOn <= before).slice(0, limit || undefined))
             : await this.#unscheduled((await (0, listing_js_1.readAll)(items)).filter(isOld));
         // The jobs that a rule has dropped would be the latest again.
-        const hasHidden = type === "completed" || (type === "failed" && !(0, store_js_1.storesDeaths)(await listing.queue()));
-        const dropped = hasHidden && old.length > 0 ? [...(await listing.finished()).dropped[type].values()] : [];
+        const hasHidden = type === "completed" && old.length > 0;
+        const dropped = hasHidden ? [...(await listing.finished()).dropped.completed.values()] : [];
         const hidden = await (0, listing_js_1.readAll)(dropped.map((place) => ({ ...place, read: () => store.at(place) })));
         await store.removeAll(hidden);
         const chosen = old.slice(0, limit || undefined);

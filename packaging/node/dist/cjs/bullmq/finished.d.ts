@@ -3,7 +3,6 @@ import type * as wire from "../wire.js";
 export type FinishedState = "completed" | "failed";
 export interface Entry extends wire.Place {
     finishedOn: number;
-    isDying: boolean;
 }
 /** A job that `removeOnFail` has removed as it failed is cancelled for a node, but has its failure to report. */
 export declare function finishedState(status: wire.Job): FinishedState | undefined;
@@ -19,8 +18,6 @@ export declare class Finished {
         completed: Map<string, Entry>;
         failed: Map<string, Entry>;
     };
-    /** The jobs that are open again, or were removed. */
-    readonly others: Set<string>;
     constructor(api: QueueApi);
     /** Reads the changes since the last call. */
     update(): Promise<this>;

@@ -2,7 +2,7 @@
 // The completed and the failed jobs that a queue remembers, without those that `removeOnComplete` and `removeOnFail` drop.
 //
 // A worker only notes its rule in a job's ending, because a request to remove each job would cost more than the job.
-// Readers apply the rules, in the order in which the jobs have ended. Nodes after 0.5 apply `removeOnFail` themselves.
+// Readers apply the rules, in the order in which the jobs have ended. Nodes apply `removeOnFail` themselves.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Finished = void 0;
 exports.finishedState = finishedState;
@@ -22,8 +22,6 @@ class Finished {
     kept = { completed: new Map(), failed: new Map() };
     /** Those that a rule has dropped. A node still has them. */
     dropped = { completed: new Map(), failed: new Map() };
-    /** The jobs that are open again, or were removed. */
-    others = new Set();
     #api;
     #cursor = "0:0";
     #updating = Promise.resolve();
@@ -49,13 +47,13 @@ class Finished {
     }
     #apply(status) {
         const { id, partition, offset } = status;
-        for (const jobs of [...Object.values(this.kept), ...Object.values(this.dropped), this.others])
+        for (const jobs of [...Object.values(this.kept), ...Object.values(this.dropped)])
             jobs.delete(id);
         const state = finishedState(status);
         if (!state)
-            return void this.others.add(id);
+            return;
         const { finishedOn = 0, keep: { count = Infinity, age = Infinity } = {} } = (0, notes_js_1.endingOf)(status);
-        const entry = { partition, offset, finishedOn, isDying: status.state === "dying" };
+        const entry = { partition, offset, finishedOn };
         const [kept, dropped] = [this.kept[state], this.dropped[state]];
         if (count === 0)
             return void dropped.set(id, entry);

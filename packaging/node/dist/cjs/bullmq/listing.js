@@ -21,8 +21,6 @@ exports.STATES = [
     "waiting",
     "waiting-children",
 ];
-/** Ottla 0.5 does not count the jobs with a priority. If so many waiting ones have none, the others are not read. */
-const COUNTED_MAX = 5000;
 /** The open jobs that a node lists. */
 const OPEN_MAX = 1000;
 /** The tries to describe a queue whose leader is unavailable. They outlast a failover. */
@@ -64,14 +62,13 @@ class Listing {
             return (await this.all(state)).length;
         if (state === "failed")
             return this.#countFailed();
-        const { active, delayed, retrying, waiting, prioritized: counted } = await this.queue();
+        const { active, delayed, retrying, waiting, prioritized } = await this.queue();
         if (state === "active")
             return active;
         if (state === "delayed")
             return delayed + retrying;
         if (state !== "waiting" && state !== "prioritized")
             return 0;
-        const prioritized = counted ?? (await this.priorities()).length;
         return state === "waiting" ? Math.max(0, waiting - prioritized) : prioritized;
     }
     async countPerPriority(priorities) {
@@ -144,7 +141,7 @@ class Listing {
     }
     async #countFailed() {
         let queue = await this.queue();
-        if (!(0, store_js_1.storesDeaths)(queue) || queue.dead === null)
+        if (queue.dead === null)
             return (await this.all("failed")).length;
         if (queue.dying > 0)
             queue = await this.#dying().then(() => this.#describe());
@@ -163,30 +160,13 @@ class Listing {
         return read();
     }
     async *#failed() {
-        if (!(0, store_js_1.storesDeaths)(await this.queue()))
-            return yield* this.#failedOnOlderNode();
         const dying = (await this.#dying()).reverse();
         yield* dying.map((job) => this.#item({ ...job, finishedOn: Date.now() }));
         for await (const dead of this.#store.letters()) {
             const { finishedOn, keep } = (0, notes_js_1.endingOf)(dead);
-            // Before the upgrade, `removeOnFail` has only hidden its job.
+            // An untracked letter may be of a job that `removeOnFail` has only hidden.
             if (keep?.count !== 0 && !dying.some(({ id }) => id === dead.id))
                 yield this.#itemOfLetter(dead, finishedOn);
-        }
-    }
-    /** The dead letters outlast the queue's memory of how its jobs have ended, which tells the outdated ones. */
-    async *#failedOnOlderNode() {
-        const { kept, dropped, others } = await this.finished();
-        const seen = new Set();
-        for (const [id, entry] of [...kept.failed].reverse())
-            if (entry.isDying && seen.add(id))
-                yield this.#item(entry);
-        for await (const dead of this.#store.letters()) {
-            const { id } = dead;
-            if (seen.has(id) || dropped.failed.has(id) || others.has(id) || kept.completed.has(id))
-                continue;
-            seen.add(id);
-            yield this.#itemOfLetter(dead, kept.failed.get(id)?.finishedOn);
         }
     }
     #itemOfLetter(dead, finishedOn) {
@@ -225,13 +205,9 @@ class Listing {
     }
     async #readPriorities() {
         const priorities = [];
-        let read = 0;
-        const { waiting, prioritized } = await this.queue();
-        if ((prioritized ?? waiting) === 0)
+        if ((await this.queue()).prioritized === 0)
             return priorities;
         for await (const job of this.backlog("waiting")) {
-            if (prioritized === undefined && ++read > COUNTED_MAX && priorities.length === 0)
-                break;
             const priority = await this.#priorityOf(job);
             if (priority > 0)
                 priorities.push(priority);

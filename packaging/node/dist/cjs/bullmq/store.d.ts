@@ -44,11 +44,9 @@ export declare class Store {
     delete({ settings, paused }: wire.Queue): Promise<void>;
     close(): Promise<void>;
 }
-/** False until an upgrade from Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
-export declare function storesDeaths(queue: wire.Queue): boolean;
 /** BullMQ's id of the job at `place`. */
 export declare function idOf({ partition, offset }: wire.Place, record: wire.Record | null): string;
 /** Applies `change` to each item, a few at a time. */
-export declare function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>, size?: number): Promise<Result[]>;
+export declare function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>): Promise<Result[]>;
 /** The place in a node's id of a job. */
 export declare function placeOf(id: string): wire.Place;

@@ -4,7 +4,6 @@
 // A job without a `jobId` is numbered from 1 by its offset, with `PARTITION:` in front beyond the first partition.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Store = void 0;
-exports.storesDeaths = storesDeaths;
 exports.idOf = idOf;
 exports.inBatches = inBatches;
 exports.placeOf = placeOf;
@@ -18,10 +17,11 @@ const base_js_1 = require("./base.js");
 const finished_js_1 = require("./finished.js");
 const notes_js_1 = require("./notes.js");
 const options_js_1 = require("./options.js");
-const unsupported_js_1 = require("./unsupported.js");
 const NUMBERED = /^(?:(?<partition>\d{1,9}):)?(?<number>[1-9]\d{0,14})$/;
 /** The time after which the finished jobs are read again, so that those which the queue has forgotten leave the memory. */
 const FINISHED_AGE_MS = 60_000;
+/** The items that `inBatches` changes at a time. */
+const BATCH_ITEMS = 16;
 /** The states of jobs that are gone, as BullMQ sees it. */
 const GONE = ["cancelled", "skipped", "finished"];
 class Store {
@@ -99,7 +99,7 @@ class Store {
         if (!removed)
             return false;
         if (isOldDeath)
-            await this.#endLetter(status, removed);
+            await this.#endLetter(status);
         return true;
     }
     async *schedules() {
@@ -136,20 +136,12 @@ class Store {
         }
     }
     /** Limits the jobs that all workers together hold. 0 removes the limit. */
-    async setConcurrency(concurrency) {
-        try {
-            await this.api.configure({ concurrency });
-        }
-        catch (error) {
-            throw (0, errors_js_1.lacksField)(error, "concurrency") ? (0, unsupported_js_1.unsupported)("setGlobalConcurrency on Ottla 0.5", "upgrade it") : error;
-        }
+    setConcurrency(concurrency) {
+        return this.api.configure({ concurrency });
     }
     /** Removes jobs in any state, and resolves with false for each active one. */
-    async removeAll(jobs) {
-        const hasDead = jobs.length > 1 && jobs.some((job) => (0, finished_js_1.finishedState)(job) === "failed");
-        // In Ottla 0.5, dead letters that end at the same time overwrite each other's committed offset.
-        const isSerial = hasDead && !storesDeaths(await this.api.call("GET", ""));
-        return inBatches(jobs, (job) => this.remove(job), isSerial ? 1 : undefined);
+    removeAll(jobs) {
+        return inBatches(jobs, (job) => this.remove(job));
     }
     /** Deletes the queue with its topics and groups. The next call creates it again. */
     async delete({ settings, paused }) {
@@ -195,18 +187,11 @@ class Store {
             return true;
         return Boolean((await this.at(status, status.state === "dying" ? 15 : undefined))?.letter);
     }
-    /** Ends the letter that Ottla 0.5 has written of a job which is removed by now. */
-    async #endLetter(status, removed) {
+    /** Ends the untracked letter of a job which is removed by now. */
+    async #endLetter(status) {
         const letter = status.letter ?? (await this.#letterOf(status));
-        if (!letter)
-            return;
-        if (storesDeaths(await this.api.call("GET", ""))) {
+        if (letter)
             await (0, errors_js_1.unless)([404], this.api.call("POST", "/purge", JSON.stringify({ dead: true, letter })));
-        }
-        else if (removed.record) {
-            // A redrive ends a letter, and does not bring back a removed job. Without the record it would add a copy.
-            await (0, errors_js_1.unless)([404], this.api.call("POST", "/redrive", JSON.stringify(letter)));
-        }
     }
     async #letterOf({ id }) {
         for await (const dead of this.letters())
@@ -216,10 +201,6 @@ class Store {
     }
 }
 exports.Store = Store;
-/** False until an upgrade from Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
-function storesDeaths(queue) {
-    return queue.tracks_dead_jobs === true;
-}
 /** BullMQ's id of the job at `place`. */
 function idOf({ partition, offset }, record) {
     const headers = record?.headers ?? [];
@@ -228,10 +209,10 @@ function idOf({ partition, offset }, record) {
     return given ?? `${partition > 0 ? `${partition}:` : ""}${offset + 1}`;
 }
 /** Applies `change` to each item, a few at a time. */
-async function inBatches(items, change, size = 16) {
+async function inBatches(items, change) {
     const results = [];
-    for (let start = 0; start < items.length; start += size) {
-        results.push(...(await Promise.all(items.slice(start, start + size).map(change))));
+    for (let start = 0; start < items.length; start += BATCH_ITEMS) {
+        results.push(...(await Promise.all(items.slice(start, start + BATCH_ITEMS).map(change))));
     }
     return results;
 }

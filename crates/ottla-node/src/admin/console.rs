@@ -97,7 +97,6 @@ impl NodePages {
             redirect_url: settings.console.oidc_redirect_url.clone(),
             decimal_strings: match settings.console.decimal_strings.as_str() {
                 "bytes" => DecimalStrings::Bytes,
-                "numerals" => DecimalStrings::Numerals,
                 _ => DecimalStrings::Reject,
             },
             connections_max: shares.http,

@@ -30,9 +30,9 @@ settings! {
         path_prefix: String = Setting::string("console.path.prefix").default("").ours();
 
         /// Meaning of a string such as "17" for an Avro decimal, in the REST proxy's produce call. `bytes`: its bytes, as in Avro's
-        /// own JSON. `numerals`: the number 17. `reject`: an error, while a string that is no numeral counts as bytes.
+        /// own JSON. `reject`: an error, while a string that is no numeral counts as bytes.
         decimal_strings: String = Setting::string("console.rest.proxy.decimal.strings").default("reject")
-            .one_of(&["reject", "bytes", "numerals"]).ours();
+            .one_of(&["reject", "bytes"]).ours();
 
         /// Time after which a login to the console expires.
         session_max: Duration = Setting::long("console.session.ms").default("43200000").between(1000, 43_200_000).ours();

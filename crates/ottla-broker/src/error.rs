@@ -289,7 +289,7 @@ impl From<ottla_metadata::Error> for Failure {
             Error::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,
             Error::EligibleLeadersNotAvailable => ErrorCode::EligibleLeadersNotAvailable,
             Error::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
-            Error::LevelTooLow { .. } | Error::UpgradeRequired { .. } => ErrorCode::UnsupportedVersion,
+            Error::LevelTooLow { .. } => ErrorCode::UnsupportedVersion,
             Error::UnknownLevel { .. } | Error::LevelNotSupported { .. } | Error::LevelGoesBack { .. } => {
                 ErrorCode::InvalidUpdateVersion
             }

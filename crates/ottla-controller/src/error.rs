@@ -23,7 +23,7 @@ pub enum Error {
     /// The disk is full, and so is the reserve that is kept for the metadata log. Nothing was recorded; the caller may try again.
     #[error("the disk is full and its reserve is used up: free disk space")]
     DiskFull,
-    /// The active controller has an older version, which does not know the request. Nothing was recorded.
+    /// The active controller runs the previous release, which does not know the request. Nothing was recorded.
     #[error("the active controller does not support this request: upgrade all nodes first")]
     Unsupported,
     /// The quorum has stopped, or is about to. Only the next start shows if the request was carried out.

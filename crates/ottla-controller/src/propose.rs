@@ -20,7 +20,7 @@ use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
 use ottla_base::{Entropy, Lane, Offset, Uuid, Workers};
 use ottla_metadata::{
-    Bootstrap, Context, Decide, Defaults, FragmentRecord, Image, RECORDS_PER_REQUEST_MAX, Record, TermRecord,
+    Bootstrap, Context, Decide, Defaults, FragmentRecord, Image, Migrate, RECORDS_PER_REQUEST_MAX, Record, TermRecord,
     encode_records,
 };
 use ottla_net::timer;
@@ -108,6 +108,8 @@ pub(crate) struct Proposer {
     pub(crate) last_hand_over: Option<(timer::Instant, Duration)>,
     /// The id of the term that this process has proposed last.
     pub(crate) term_id: Option<Uuid>,
+    /// True if this process has started with an empty log. It has then not waited for a majority of the voters to run this release.
+    pub(crate) was_empty: bool,
 }
 
 impl Proposer {
@@ -127,11 +129,26 @@ impl Proposer {
                 waiting.drain(..).for_each(|request| request.refuse(Error::NotActive { active }));
                 continue;
             }
+            if self.was_empty && self.images.borrow().needs_migration() {
+                self.decline_migration(&mut waiting).await;
+                continue;
+            }
             if let Some(batch) = self.decide(&mut waiting).await {
                 self.term_id = batch.begun_term.or(self.term_id);
                 self.propose(batch, &mut waiting).await;
             }
         }
+    }
+
+    /// Leaves the active role to another voter, unless the image only lags. A migration would shut out the nodes that run the cluster.
+    async fn decline_migration(&self, waiting: &mut VecDeque<Box<dyn PendingRequest>>) {
+        let newest = self.images.borrow().metadata_offset;
+        let error = match self.commit(newest, &[]).await {
+            Ok(_) if !self.images.borrow().needs_migration() => return,
+            Ok(_) => Error::NotActive { active: hand_over(&self.raft, self.options.election_timeout).await },
+            Err(error) => error,
+        };
+        waiting.drain(..).for_each(|request| request.refuse(error.clone()));
     }
 
     /// Decides the next batch, on a worker if that is slow: this thread also sends the quorum's heartbeats. `None` if no worker
@@ -235,7 +252,8 @@ struct Batch {
 
 impl Batch {
     /// Decides requests from the front of `waiting`, each on the image that the ones before it produce, until the records are enough for
-    /// one entry. The first entry of a cluster founds it. `has_term` is true if the last change in `base` is this process's own.
+    /// one entry. The first entry of a cluster founds it, and that of a term migrates it. `has_term` is true if the last change in `base`
+    /// is this process's own.
     fn decide(
         base: &Image,
         entropy: &dyn Entropy,
@@ -245,8 +263,12 @@ impl Batch {
         waiting: &mut VecDeque<Box<dyn PendingRequest>>,
     ) -> Batch {
         let decided_on = base.metadata_offset;
-        let founding = founding.map(|founding| founding.decide(&Context { image: base, entropy, defaults }).records);
-        let mut records = founding.unwrap_or_default();
+        let context = Context { image: base, entropy, defaults };
+        let mut records = match founding {
+            Some(founding) => founding.decide(&context).records,
+            None if !has_term => Migrate.decide(&context).records,
+            None => Vec::new(),
+        };
         let mut image = base.apply(&records, decided_on);
         let mut requests = Vec::new();
         let mut encoded = Vec::new();
@@ -261,7 +283,7 @@ impl Batch {
             requests.push(request);
         }
 
-        let begins_term = !has_term && !records.is_empty() && image.record_level() >= 4;
+        let begins_term = !has_term && !records.is_empty();
         let begun_term = begins_term.then(|| Uuid::random(entropy));
         let term = begun_term.map(|term_id| Record::Term(TermRecord { term_id, after: decided_on }));
         let entries = if encoded.len() > FragmentRecord::BYTES_MAX && base.takes_large_changes() {

@@ -72,6 +72,7 @@ impl Handle {
         let scope = seams.scope.child("controller", runtime::Handle::current());
         let Opened { mut store, machine, is_abstaining } = repair::open(&options, &seams)?;
         let (images, upkeep, files) = (machine.images(), machine.upkeep(), store.files());
+        let was_empty = store.last_log_id().is_none();
         let feed = Feed::new(store.get_log_reader().await, seams.workers.clone());
         let backoff = Arc::new(Mutex::new(ElectionBackoff::new(options.election_timeout)));
         let network = Network {
@@ -103,6 +104,7 @@ impl Handle {
             ballast: seams.ballast.clone(),
             last_hand_over: None,
             term_id: None,
+            was_empty,
         };
         scope.spawn(proposer.run());
         let incoming_snapshot = Mutex::default();

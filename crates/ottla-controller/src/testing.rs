@@ -12,8 +12,8 @@ use ottla_base::{
 };
 use ottla_metadata::{
     AlterPartition, Bootstrap, Context, CreateTopics, Decide, Decision, Defaults, FenceBroker, Image, IsrMember,
-    LeaderRecoveryState, Listener, LogPosition, METADATA_LEVELS, NewTopic, Partition, PartitionAlteration,
-    RegisterBroker, ReplicaReport, ReportReplicas, UnfenceBroker, supported_features,
+    LeaderRecoveryState, Listener, LogPosition, NewTopic, Partition, PartitionAlteration, RegisterBroker,
+    ReplicaReport, ReportReplicas, UnfenceBroker, supported_features,
 };
 use ottla_net::transport::BoxFuture;
 use ottla_net::{TaskScope, timer};
@@ -275,7 +275,7 @@ impl Metadata {
 
 /// The beginning of a cluster with the newest level of the metadata.
 pub(crate) fn founding() -> Bootstrap {
-    Bootstrap { level: METADATA_LEVELS.max, ..Bootstrap::default() }
+    Bootstrap::of_several(&Defaults::default())
 }
 
 /// The request of a registered broker that has caught up with `image`.

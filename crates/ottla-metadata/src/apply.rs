@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, PartitionEpoch};
 
-use crate::record::level_of;
 use crate::{
     Broker, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, ConfigResource, Configs, Image,
     LeaderRecoveryState, LogStartRecord, MirroredPartitionRecord, MirroredTopicRecord, Partition,
@@ -24,7 +23,6 @@ impl Image {
     }
 
     pub(crate) fn apply_record(&mut self, record: &Record) {
-        assert!(level_of(record) <= self.record_level(), "a record is of the metadata's level or below");
         if !matches!(record, Record::Fragment(_)) {
             self.fragments.clear();
         }
@@ -165,6 +163,7 @@ impl Image {
     }
 
     fn change_partition(&mut self, record: &PartitionChangeRecord) {
+        // Stored entries give the image that they gave when they were written.
         let has_unclean_epochs = self.record_level() >= 4;
         let topic = self.topics.get_mut(record.topic_id).expect("only a topic that exists changes");
         let slot = topic.partitions.get_mut(record.partition.0 as usize).expect("only a partition that exists changes");

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, ProducerId, Timestamp, TopicId, TopicName, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::{BACKUP_FEATURE, ConfigRecord, ConfigResource, Image, Record, Topic};
+use crate::{ConfigRecord, ConfigResource, Image, Record, Topic};
 
 /// The setting that has a [`PendingTakeover`], as JSON.
 pub(crate) const RECOVERED_TAKEOVER: &str = "recovered.takeover";
@@ -66,7 +66,7 @@ pub struct Restore {
     pub brokers: Vec<RestoreBroker>,
     /// The ids of the damaged objects that are left out.
     pub skipped: Vec<Uuid>,
-    /// True if a single tiered topic shares the chunks of its evicted records with the point. It needs [`Image::can_share_chunks`].
+    /// True if a single tiered topic shares the chunks of its evicted records with the point.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_chunks: bool,
 }
@@ -224,11 +224,6 @@ impl Image {
     /// The brokers that are neither fenced nor shutting down.
     pub fn running_brokers(&self) -> impl Iterator<Item = BrokerId> {
         self.brokers.unfenced().filter(|broker| !broker.shutting_down).map(|broker| broker.broker_id)
-    }
-
-    /// True if all nodes know [`Restore::shares_chunks`], and the archives that it leads to.
-    pub fn can_share_chunks(&self) -> bool {
-        self.feature_level(BACKUP_FEATURE) >= 3
     }
 
     /// The snapshot for a restore point. It lacks the nodes, their own settings and the secret that they share, and the

@@ -246,16 +246,6 @@ pub enum Error {
         /// The metadata's level.
         level: i16,
     },
-    /// The request needs records that versions which know only the metadata's level could not read.
-    #[error(
-        "this requires metadata level {required}, and the cluster is at level {level}: run `ottla cluster upgrade` first"
-    )]
-    UpgradeRequired {
-        /// The metadata's level.
-        level: i16,
-        /// The level of the records.
-        required: i16,
-    },
     /// A feature, or a level of it, that the active controller does not know.
     #[error("level {level} of the feature {feature} is unknown to the active controller")]
     UnknownLevel {

@@ -17,47 +17,24 @@ pub struct LevelRange {
 /// The supported levels of each feature, by its name.
 pub type LevelRanges = BTreeMap<String, LevelRange>;
 
-/// The feature that has the newest level of the version that founded a single node: see
-/// [`Image::record_level`](crate::Image::record_level). It ends with level 1 of the metadata, and clients do not see it.
-pub const FOUNDING_FEATURE: &str = "ottla.founding.version";
+/// The feature that has the [level of records](crate::Image::record_level) of a single node. It ends with level 1 of the metadata, and
+/// clients do not see it.
+pub(crate) const FOUNDING_FEATURE: &str = "ottla.founding.version";
 
 /// The feature whose level determines the known metadata records.
 pub const METADATA_FEATURE: &str = "ottla.metadata.version";
 
-/// The levels of the metadata that this version reads and writes. Level 1 is that of a cluster of one node.
+/// The levels of the metadata that this version reads. Level 1 is that of a cluster of one node.
 pub const METADATA_LEVELS: LevelRange = LevelRange { min: 1, max: 4 };
 
-/// The feature of transactions. A cluster has none at level 0, because it may have nodes that cannot end them. Level 1 has those in which
-/// clients add partitions themselves, and level 2 also those with an epoch for each transaction (KIP-890).
+/// The feature of transactions. Level 2 has those with an epoch for each transaction (KIP-890).
 pub const TRANSACTION_FEATURE: &str = "transaction.version";
 
-/// The feature of groups. Level 1 has those whose coordinator assigns the partitions (KIP-848), whose records older nodes cannot load.
-pub const GROUP_FEATURE: &str = "group.version";
-
-/// The feature of share groups (KIP-932), whose records older nodes cannot load. Level 2 adds dead letters (KIP-1191).
-pub const SHARE_FEATURE: &str = "share.version";
-
-/// The feature of streams groups (KIP-1071), whose records older nodes cannot load.
-pub const STREAMS_FEATURE: &str = "streams.version";
-
-/// The feature of what older nodes would ignore in a queue. Level 1 has cancellations, schedules, pauses, order by key, and the
-/// history of jobs. Level 2 has priorities, ids, and schedules that skip ticks. Level 3 has the limit on active jobs, and
-/// dead jobs that the leader tracks.
-pub const QUEUE_FEATURE: &str = "ottla.queue.version";
-
-/// The feature of the schema registry. Older nodes cannot host it, and do not protect its topic.
-pub const REGISTRY_FEATURE: &str = "ottla.registry.version";
-
-/// The feature of mirrors, whose records older nodes cannot read, and whose markers they would not obey. Level 2 has
-/// the marks on copied ACLs.
+/// The feature of mirrors. Level 2 has the marks on copied ACLs.
 pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 
-/// The feature of the backup in a bucket, whose record older nodes cannot read. Level 2 adds tiered storage, level 3
-/// restored topics that share chunks, and level 4 changes that take several entries of the log, as a large restore does.
+/// The feature of the backup in a bucket. Level 4 has changes that take several entries of the log, as a large restore does.
 pub const BACKUP_FEATURE: &str = "ottla.backup.version";
-
-/// The feature of log directories that have only a manifest. Until then, each shutdown also writes the files that older nodes need.
-pub const STORAGE_FEATURE: &str = "ottla.storage.version";
 
 /// The name of the schema registry's topic.
 pub const REGISTRY_TOPIC: &str = "__schemas";
@@ -69,9 +46,22 @@ pub const QUEUE_STATE_TOPIC: &str = "__queue_state";
 /// [`Image::registry_topic`](crate::Image::registry_topic). Clients do not see it.
 pub(crate) const REGISTRY_TOPIC_FEATURE: &str = "ottla.registry.topic";
 
-/// Kafka's features that this version has, each with its highest level. A new cluster begins at these levels.
-const KAFKA_FEATURES: &[(&str, i16)] =
-    &[(GROUP_FEATURE, 1), (SHARE_FEATURE, 2), (STREAMS_FEATURE, 1), (TRANSACTION_FEATURE, 2)];
+/// The lowest [level of records](crate::Image::record_level) on which this version runs.
+pub(crate) const RECORD_LEVEL_MIN: i16 = 4;
+
+/// Each feature but that of the metadata, with the lowest level on which this version runs, and the highest. The lowest is the previous
+/// release's highest, to which `decide/migrate.rs` raises older metadata. A new cluster begins at the highest.
+const FEATURES: [(&str, i16, i16); 9] = [
+    ("group.version", 1, 1),
+    ("share.version", 2, 2),
+    ("streams.version", 1, 1),
+    (TRANSACTION_FEATURE, 2, 2),
+    (BACKUP_FEATURE, 3, 4),
+    (MIRROR_FEATURE, 1, 2),
+    ("ottla.queue.version", 3, 3),
+    ("ottla.registry.version", 1, 1),
+    ("ottla.storage.version", 1, 1),
+];
 
 impl LevelRange {
     /// Returns true if the range has `level`.
@@ -88,11 +78,10 @@ pub fn supported_features() -> LevelRanges {
 
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
-    KAFKA_FEATURES.iter().copied().chain([
-        (BACKUP_FEATURE, 4),
-        (MIRROR_FEATURE, 2),
-        (QUEUE_FEATURE, 3),
-        (REGISTRY_FEATURE, 1),
-        (STORAGE_FEATURE, 1),
-    ])
+    FEATURES.into_iter().map(|(name, _, newest)| (name, newest))
+}
+
+/// The lowest level of each feature but that of the metadata.
+pub(crate) fn oldest_levels() -> impl Iterator<Item = (&'static str, i16)> {
+    FEATURES.into_iter().map(|(name, oldest, _)| (name, oldest))
 }

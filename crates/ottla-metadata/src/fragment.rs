@@ -37,7 +37,7 @@ impl FragmentRecord {
 impl Image {
     /// True if all nodes know fragments, and the form in which a large restore travels to the controller.
     pub fn takes_large_changes(&self) -> bool {
-        self.feature_level(BACKUP_FEATURE) >= 4 && self.record_level() >= 4
+        self.feature_level(BACKUP_FEATURE) >= 4
     }
 
     /// True if the next entry may complete a large change, which takes long to apply.

@@ -45,28 +45,25 @@ pub use decide::{
     AlterUserScramCredentials, AssignDirectories, Balance, BalanceAction, BalancingMove, Bootstrap, ConfigChange,
     Context, CopyEvent, CopyReport, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics,
     CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic, DropAddresses, ElectLeaders,
-    ElectionReason, FenceBroker, Import, ImportedSnapshot, IsrMember, LogStartChange, LogStartMove, MirrorChange,
-    MirrorError, NewMirroredTopic, NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock,
-    QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum,
-    RegisterBroker, RegisterController, RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens,
-    ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas,
-    Resignation, ResourceChange, RestoreCluster, SeenMetadata, SetTokenExpiry, SettleVote, ShutDownBroker,
-    TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
-    accepts_unclean_losses, configs_of_found_topic, effective_min_isr, internal_replication_factor, skip_epoch,
-    skip_schema_id,
+    ElectionReason, FenceBroker, Import, ImportedSnapshot, IsrMember, LogStartChange, LogStartMove, Migrate,
+    MirrorChange, MirrorError, NewMirroredTopic, NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration,
+    ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic,
+    RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker, RemoveExpiredTokens, ReplaceController,
+    ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas, Resignation,
+    ResourceChange, RestoreCluster, SeenMetadata, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference,
+    TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, accepts_unclean_losses,
+    configs_of_found_topic, effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{
-    BACKUP_FEATURE, FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS,
-    MIRROR_FEATURE, QUEUE_FEATURE, QUEUE_STATE_TOPIC, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, STORAGE_FEATURE,
-    STREAMS_FEATURE, TRANSACTION_FEATURE, supported_features,
+    BACKUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, MIRROR_FEATURE, QUEUE_STATE_TOPIC,
+    REGISTRY_TOPIC, TRANSACTION_FEATURE, supported_features,
 };
 pub use fragment::FragmentRecord;
 pub use image::recovered_starts::SeenStart;
 pub use image::{
     AclMarks, Acls, Broker, Brokers, CONSOLE_LOGOUTS, Configs, Credentials, DELETION_PAUSED, DELETION_PAUSED_AT,
-    DeletionDefaults, EntryChecksum, EntryChecksums, HistoryPosition, Image, Partition, Relation, SCHEMA_ID_MIN, Topic,
-    TopicChanges, Topics,
+    DeletionDefaults, HistoryPosition, Image, Partition, Relation, SCHEMA_ID_MIN, Topic, TopicChanges, Topics,
 };
 pub use invariants::check_invariants;
 pub use mirror::{

@@ -12,8 +12,8 @@ use crate::{
     AlterUserScramCredentials, AssignDirectories, Balance, Bootstrap, Context, CreateAcls, CreateDelegationToken,
     CreateMirror, CreatePartitions, CreateTopics, Decide, Decision, DeleteAcls, DeleteTopics, ElectLeaders,
     FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController,
-    RegisterDeletionDefaults, RemoveExpiredTokens, ReportCopies, ReportReplicas, ResignReplicas, RestoreCluster,
-    SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
+    RemoveExpiredTokens, ReportCopies, ReportReplicas, ResignReplicas, RestoreCluster, SetTokenExpiry, ShutDownBroker,
+    UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -101,7 +101,6 @@ requests! {
     RecoverQuorum,
     RegisterBroker,
     RegisterController,
-    RegisterDeletionDefaults,
     RemoveExpiredTokens,
     ReportCopies,
     ReportReplicas,

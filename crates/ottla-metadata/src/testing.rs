@@ -50,9 +50,10 @@ impl Cluster {
         cluster
     }
 
-    /// A cluster without brokers.
+    /// A cluster without brokers, with the lowest levels of the other features.
     pub(crate) fn founded_at(level: i16) -> Cluster {
-        Cluster::founded_by(Bootstrap { level, ..Bootstrap::default() })
+        let features = crate::feature::oldest_levels().map(|(name, level)| (name.to_owned(), level)).collect();
+        Cluster::founded_by(Bootstrap { level, features, ..Bootstrap::default() })
     }
 
     pub(crate) fn founded_by(founding: Bootstrap) -> Cluster {

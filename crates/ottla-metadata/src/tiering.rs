@@ -6,7 +6,7 @@
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
-use crate::{BACKUP_FEATURE, Image, Topic};
+use crate::Topic;
 
 /// The setting of the cluster that lets topics evict segments.
 pub const TIERING_ENABLE: &str = "tiering.enable";
@@ -43,15 +43,5 @@ impl Topic {
     /// True if it has `remote.storage.enable=true`.
     pub fn has_remote_storage(&self) -> bool {
         self.configs.get("remote.storage.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
-    }
-}
-
-impl Image {
-    /// Checks that all nodes know tiered partitions. Errors: a message for the operator.
-    pub fn check_tiering_level(&self) -> Result<(), String> {
-        if self.feature_level(BACKUP_FEATURE) < 2 || self.record_level() < 4 {
-            return Err("tiered storage needs a newer feature level: run `ottla cluster upgrade`".to_owned());
-        }
-        Ok(())
     }
 }

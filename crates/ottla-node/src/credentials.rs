@@ -23,13 +23,6 @@ pub(crate) async fn add_initial_users(
     if request.users.keys().all(|name| image.credentials.has_had_initial_user(name)) {
         return Ok(());
     }
-    if quorum.image().record_level() < 3 {
-        tracing::warn!(
-            code = "initial-users-ignored",
-            "ignored {SETTING}: run `ottla cluster upgrade`, then restart this node"
-        );
-        return Ok(());
-    }
     let answer = quorum.submit(request).await?;
     answer.response?.iter().for_each(|user| tracing::info!(user, "created user from {SETTING}"));
     published.reaches(answer.metadata_offset).await;

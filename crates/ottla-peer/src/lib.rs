@@ -34,8 +34,8 @@ pub use handshake::identity::{ControllerIdentity, Identity, KnownNode, KnownStar
 pub use handshake::local_node::LocalNode;
 pub use handshake::rollback::ROLLBACK_REMEDY;
 pub use handshake::{HandshakeParty, HandshakeRejection, HandshakeRequest, Purpose, check};
-pub use messages::VERSIONS;
-pub use quorum::bootstrap::{ConfiguredVoter, join_quorum};
+pub use messages::{OWN_VERSION, VERSIONS};
+pub use quorum::bootstrap::{ConfiguredVoter, join_quorum, meet_voters};
 pub use quorum::diagnosis::report_lost_quorum;
 pub use quorum::registration::keep_registered;
 pub use quorum::submissions::Submissions;

@@ -38,8 +38,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::Identity;
 
-/// The versions of the protocol between nodes that this release speaks.
-pub const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+/// The versions of the protocol between nodes that this release speaks. They have the same messages.
+pub const VERSIONS: std::ops::RangeInclusive<i16> = 0..=1;
+
+/// The version that no earlier release speaks. A node that offers only this one keeps them out.
+pub const OWN_VERSION: std::ops::RangeInclusive<i16> = 1..=1;
 
 /// The key of the first message of each connection. Its version is always 0, so that nodes of all releases can read it.
 pub(crate) const GREETING: i16 = 1000;
@@ -83,7 +86,7 @@ pub(crate) enum Decided<A> {
     Unknown,
     /// A part of the request has arrived, and the next may follow.
     Received,
-    /// The called node does not know the message, as when it has an older version. This answers messages with unknown keys too.
+    /// The called node does not know the message, as when it runs the previous release. This answers messages with unknown keys too.
     Unsupported,
 }
 
@@ -119,10 +122,10 @@ pub(crate) struct BatchesRequest {
     pub(crate) topic_id: TopicId,
     pub(crate) partition: PartitionIndex,
     pub(crate) from: Offset,
-    /// Asks for an [`ottla_replica::Inventory`] instead. An older node ignores this.
+    /// Asks for an [`ottla_replica::Inventory`] instead.
     #[serde(default)]
     pub(crate) wants_inventory: bool,
-    /// Tells of offsets whose records the partition has lost, and asks for nothing. An older node ignores this.
+    /// Tells of offsets whose records the partition has lost, and asks for nothing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) losses: Vec<Range<Offset>>,
 }

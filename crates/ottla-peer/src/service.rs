@@ -136,6 +136,10 @@ impl PeerService {
             };
 
             let handshake_response = match checked {
+                // To the caller it is down, which is no fault.
+                Ok(_) if node.is_waiting() && handshake_request.purpose != Purpose::Introduction => {
+                    return Reply::Close;
+                }
                 Ok(version) => {
                     let purpose = handshake_request.purpose;
                     let caller = Caller::of(&handshake_request.caller.identity);
@@ -292,14 +296,8 @@ impl PeerService {
             && caller.position.as_ref().is_none_or(|old| old.generation != generation || old.offset < offset)
         {
             let earlier = caller.position.map(|old| old.earlier).unwrap_or_default();
-            caller.position = Some(HistoryPosition {
-                generation,
-                earlier,
-                term: request.term_id,
-                offset,
-                next_producer_id: None,
-                entries: Vec::new(),
-            });
+            caller.position =
+                Some(HistoryPosition { generation, earlier, term: request.term_id, offset, next_producer_id: None });
         }
 
         ServiceOutcome::later(async move {

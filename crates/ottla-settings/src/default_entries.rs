@@ -24,9 +24,6 @@ pub(crate) type Configs = BTreeMap<String, String>;
 /// The only such default that is not that of a topic setting. It cannot be altered at runtime.
 pub(crate) const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
-/// The line of Kafka's sample configuration, which may have replaced the operator's in an upgrade.
-const STOCK_RETENTION: &str = "log.retention.hours=168";
-
 /// The topic settings whose defaults decide what is deleted.
 const TOPIC_SETTINGS: [&str; 6] = [
     "cleanup.policy",
@@ -83,18 +80,6 @@ impl Layers {
             entries.insert(broker_name(setting).to_owned(), value);
         }
         entries
-    }
-
-    /// The dropped entries of a broker that had unlimited retention before it got this configuration. There are none if
-    /// the configuration has a line of the operator's own.
-    pub fn dropped_unlimited_retention(&self) -> Configs {
-        let retention = self.table.topic("retention.ms").expect("the table has it");
-        let key = match self.static_lines(retention).first() {
-            None => broker_name(retention).to_owned(),
-            Some(line) if line == STOCK_RETENTION => overridden_key(line),
-            Some(_) => return Configs::new(),
-        };
-        Configs::from([(key, "-1".to_owned())])
     }
 
     /// Each `name=value` of the static configuration that gives `setting` a value, the one that takes effect first.

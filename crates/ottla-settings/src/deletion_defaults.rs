@@ -29,19 +29,6 @@ pub struct BrokerDefaults {
     pub dropped: Arc<Configs>,
 }
 
-impl BrokerDefaults {
-    /// Adds these defaults, from the broker's own disks, to the `registered` ones. The metadata's values win.
-    pub(crate) fn add_to(self, registered: &mut Vec<BrokerDefaults>) {
-        let Some(own) = registered.iter_mut().find(|broker| broker.broker_id == self.broker_id) else {
-            return registered.push(self);
-        };
-
-        let mut dropped = Arc::unwrap_or_clone(self.dropped);
-        dropped.extend(Configs::clone(&own.dropped));
-        own.dropped = Arc::new(dropped);
-    }
-}
-
 /// The defaults that apply in place of a broker's own. Empty while all configurations agree and none has lost a line.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LenientDefaults {
@@ -314,33 +301,6 @@ mod tests {
         let live = first_of(&["log.retention.hours=1"], |dynamic| dynamic.defaults[0].dropped = dropped);
 
         assert_eq!(outcome(&live, "retention.ms"), ("3600000".to_owned(), 0));
-    }
-
-    #[test]
-    fn unlimited_retention_before_an_upgrade_outlasts_no_line_but_kafkas_sample() {
-        for (file, expected) in
-            [("", "-1"), ("log.retention.hours=168", "-1"), ("log.retention.minutes=10080", "604800000")]
-        {
-            let dropped = Arc::new(started(file).layers().dropped_unlimited_retention());
-            let live = first_of(&[file], |dynamic| dynamic.defaults[0].dropped = dropped);
-            assert_eq!(outcome(&live, "retention.ms").0, expected, "{file}");
-        }
-    }
-
-    #[test]
-    fn a_value_that_only_the_node_remembers_counts_with_or_without_a_registration() {
-        let registered = BrokerDefaults { broker_id: 1, ..BrokerDefaults::default() };
-        for defaults in [Vec::new(), vec![registered]] {
-            let live = started("");
-            live.remember_dropped(1, Arc::unwrap_or_clone(configs(FOREVER)));
-
-            live.update(DynamicConfigs { defaults: defaults.clone(), ..DynamicConfigs::default() });
-            assert_eq!(outcome(&live, "retention.ms"), ("-1".to_owned(), 1));
-
-            let cluster = configs("log.retention.ms=5000");
-            live.update(DynamicConfigs { defaults, cluster, ..DynamicConfigs::default() });
-            assert_eq!(outcome(&live, "retention.ms"), ("5000".to_owned(), 0));
-        }
     }
 
     #[test]

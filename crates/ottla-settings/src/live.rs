@@ -1,7 +1,7 @@
 //! [`LiveSettings`]: the settings that are in effect in a running node.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 
@@ -19,8 +19,6 @@ use crate::layers::{Layers, View};
 pub struct LiveSettings {
     static_layers: Arc<Layers>,
     current: Arc<ArcSwap<Current>>,
-    /// See [`LiveSettings::remember_dropped`].
-    remembered: Arc<OnceLock<BrokerDefaults>>,
 }
 
 /// The part of the metadata that a node's settings depend on.
@@ -47,18 +45,7 @@ impl LiveSettings {
     /// The settings of a node that has just started.
     pub fn new(broker: Arc<BrokerSettings>, layers: Arc<Layers>) -> LiveSettings {
         let current = Current { dynamic: DynamicConfigs::default(), layers: layers.clone(), broker };
-        LiveSettings {
-            static_layers: layers,
-            current: Arc::new(ArcSwap::from_pointee(current)),
-            remembered: Arc::default(),
-        }
-    }
-
-    /// Has the retention defaults that this broker's configuration has `dropped` count, even if the metadata does not
-    /// know them. Call it once, before the first update.
-    pub fn remember_dropped(&self, broker_id: i32, dropped: BTreeMap<String, String>) {
-        let (configured, dropped) = (Arc::new(self.static_layers.deletion_defaults()), Arc::new(dropped));
-        self.remembered.get_or_init(|| BrokerDefaults { broker_id, dynamic: Arc::default(), configured, dropped });
+        LiveSettings { static_layers: layers, current: Arc::new(ArcSwap::from_pointee(current)) }
     }
 
     /// The defaults that a broker registers: those for deletion, and its own value of each setting that a cluster shares, which is empty
@@ -106,11 +93,7 @@ impl LiveSettings {
     }
 
     /// Puts `dynamic` into effect, and returns true if that is a change. For one caller at a time.
-    pub fn update(&self, mut dynamic: DynamicConfigs) -> bool {
-        if let Some(own) = self.remembered.get() {
-            BrokerDefaults { dynamic: dynamic.broker.clone(), ..own.clone() }.add_to(&mut dynamic.defaults);
-        }
-
+    pub fn update(&self, dynamic: DynamicConfigs) -> bool {
         let before = self.current.load();
         if before.dynamic == dynamic {
             return false;

@@ -9,9 +9,9 @@ use ottla_settings::{Alteration, BrokerDefaults, Layers, TopicSettings};
 use super::request::Operations;
 
 /// The health problem of a cluster with `deletion.paused=true`, and its remedy.
-pub const DELETION_IS_PAUSED: &str = "deletion is paused, as after a quorum recovery, a restore or a loss in \
-    __queue_state, so retention and compaction free no disk space: check the topics, their configs and their queues, then run \
-    `ottla cluster resume-deletion`";
+pub const DELETION_IS_PAUSED: &str = "deletion is paused, as after a quorum recovery, a restore, a loss in \
+    __queue_state or an upgrade of data from before 0.5, so retention and compaction free no disk space: check the topics, their \
+    configs and their queues, then run `ottla cluster resume-deletion`";
 
 /// The same for topics with `deletion.paused.at`.
 const TOPICS_ARE_PAUSED: &str = "deletion is paused in topics that were restored, or whose settings a mirror's failover could \

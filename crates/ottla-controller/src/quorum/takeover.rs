@@ -2,7 +2,7 @@
 //!
 //! A voter whose connection from the leader ends dials it. If that is refused, it asks the others with a pre-vote that has the flag of a
 //! leadership transfer. Each dials the leader itself, and agrees only if it is refused too. With a majority, the voter begins an election
-//! as if the leader had handed over to it. Older versions ignore the flag, and keep to the lease.
+//! as if the leader had handed over to it.
 //!
 //! Silence counts for nothing, so slow disks and distance cause no election. A firewall can make a majority replace a leader that is alive,
 //! which is why [`Handle::confirm_active`] does not trust the lease.

@@ -10,12 +10,13 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
-use ottla_base::Offset;
+use ottla_base::{BrokerId, Offset};
 use ottla_metadata::{HistoryPosition, Image};
 use ottla_records::batches;
 use ottla_storage::disk::{self, Disk, atomic_write, ensure_dir, read_file};
 use ottla_storage::inspect::SegmentFile;
 
+use crate::handle::broker_id;
 use crate::raft::encoding::Malformed;
 use crate::raft::entry_batch::decode_batch;
 use crate::raft::log_store::LOG_FOLDER;
@@ -35,8 +36,7 @@ const KEPT_SUFFIX: &str = ".damaged";
 pub struct Remains {
     /// The image; empty if not even the first entries are readable.
     pub image: Image,
-    /// The number of voters and observers.
-    pub members: usize,
+    membership: Membership,
     /// The index of the first entry that the image lacks.
     next_index: u64,
     term: u64,
@@ -59,7 +59,7 @@ impl Remains {
         match snapshot::decode(&read_unless_lost(&**disk, &directory.join(snapshot::FILE))?.unwrap_or_default()) {
             Ok((meta, image)) => {
                 remains.image = image;
-                remains.members = meta.last_membership.nodes().count();
+                remains.membership = meta.last_membership.membership().clone();
                 meta.last_log_id.into_iter().for_each(|last| remains.advance_past(last));
             }
             Err(snapshot::Error::Magic | snapshot::Error::Malformed(Malformed::Checksum | Malformed::Truncated)) => {}
@@ -85,6 +85,16 @@ impl Remains {
         let mut remains = Remains::default();
         remains.apply_log(disk, directory, |image| image.cluster_id.is_some())?;
         Ok(remains.image.cluster_id.is_some())
+    }
+
+    /// The number of voters and observers.
+    pub fn members(&self) -> usize {
+        self.membership.nodes().count()
+    }
+
+    /// The voters.
+    pub fn voters(&self) -> BTreeSet<BrokerId> {
+        self.membership.voter_ids().map(broker_id).collect()
     }
 
     /// True if the image is known to lack nothing. `stored` is the position that the node had reached.
@@ -154,7 +164,7 @@ impl Remains {
                 let offset = Offset(self.next_index as i64);
                 self.image = self.image.apply_entry(&proposal.records, offset).map_err(io::Error::other)?;
             }
-            EntryPayload::Membership(membership) => self.members = membership.nodes().count(),
+            EntryPayload::Membership(membership) => self.membership = membership,
             EntryPayload::Normal(_) | EntryPayload::Blank => {}
         }
         self.advance_past(entry.log_id);

@@ -4,6 +4,7 @@ mod brokers;
 mod controller;
 mod full_disk;
 mod membership;
+mod migration;
 mod os_disk;
 mod quorum;
 mod recover;

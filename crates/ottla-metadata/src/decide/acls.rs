@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, require_level_3};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
 use crate::{Acl, AclFilter, AclMarkRecord, AclResourceType, Acls, Error, Image, Mirror, Record};
 
 /// The most comparisons of a filter with an ACL in one request. The controller's thread also sends the quorum's heartbeats.
@@ -27,9 +27,6 @@ impl Decide for CreateAcls {
     type Response = Result<(), Error>;
 
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
-        if let Err(error) = require_level_3(context) {
-            return Decision::unchanged(Err(error));
-        }
         let image = context.image;
         let mirror = self.mirror.as_ref().and_then(|name| image.mirrors.get(name)).filter(|_| image.marks_acls());
         let changes = |acl: &&Acl| match (&self.mirror, mirror) {
@@ -244,11 +241,5 @@ mod tests {
         let mut cluster = mirroring(1);
         copy(&mut cluster, "a", 0..2);
         assert_eq!(revoke_all(&mut cluster, "a"), "01");
-    }
-
-    #[test]
-    fn a_cluster_of_an_older_version_needs_an_upgrade() {
-        let refused = Cluster::founded_at(2).submit(&create(0..1));
-        assert_eq!(refused, Err(Error::UpgradeRequired { level: 2, required: 3 }));
     }
 }

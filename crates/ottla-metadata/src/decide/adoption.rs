@@ -72,7 +72,7 @@ impl AdoptPartitions {
         let mut count = usize::try_from(last.0)? + 1;
         if existing.is_none() {
             count = count.max(self.partitions_min);
-            records.extend(self.topic_records(context.image));
+            records.extend(self.topic_records());
         }
         if count.saturating_add(records.len()) > RECORDS_PER_REQUEST_MAX {
             return Err(Error::TooLarge.into());
@@ -122,9 +122,9 @@ impl AdoptPartitions {
         Ok(Some(topic))
     }
 
-    fn topic_records(&self, image: &Image) -> Vec<Record> {
+    fn topic_records(&self) -> Vec<Record> {
         let mut records = vec![Record::Topic(TopicRecord { name: self.name.clone(), topic_id: self.topic_id })];
-        records.extend(registry::mark(image, self.name.as_str()));
+        records.extend(registry::mark(self.name.as_str()));
         for (name, value) in &self.configs {
             let resource = ConfigResource::Topic(self.name.clone());
             records.push(Record::Config(ConfigRecord { resource, name: name.clone(), value: Some(value.clone()) }));

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::election::Change;
-use super::levels::require_level_3;
 use super::settings::write_caching;
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, registry};
 use crate::{ConfigRecord, ConfigResource, Error, Image, Record, Topic};
@@ -82,8 +81,7 @@ fn alter_resource(context: &Context<'_>, change: &ResourceChange) -> Result<Vec<
         ConfigResource::Broker(broker_id) if context.image.brokers.get(*broker_id).is_none() => {
             return Err(Error::UnknownBroker { broker_id: *broker_id });
         }
-        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => require_level_3(context)?,
-        ConfigResource::Topic(_) | ConfigResource::Broker(_) | ConfigResource::ClusterDefault => {}
+        _ => {}
     }
     let current = context.image.configs(&change.resource);
     if change.based_on.as_ref().is_some_and(|based_on| *based_on != *current) {

@@ -18,7 +18,7 @@ use crate::{ConfigRecord, ConfigResource, Image, LeaderRecoveryState, Partition,
 const MOVES: &str = "auto.balance.moves";
 const STATUS: &str = "auto.balance.status";
 
-/// Takes a step of automatic balancing. Version 0.4 does not know this request.
+/// Takes a step of automatic balancing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Balance {
     /// The change of replicas.

@@ -40,7 +40,7 @@ pub struct RegisterBroker {
     pub features: LevelRanges,
     /// True if the active controller could connect to the broker. The controller sets it.
     pub is_dialable: bool,
-    /// See [`DeletionDefaults::configured`](crate::DeletionDefaults::configured). Older versions send none.
+    /// See [`DeletionDefaults::configured`](crate::DeletionDefaults::configured).
     pub deletion_defaults: Option<BTreeMap<String, String>>,
 }
 
@@ -119,7 +119,7 @@ impl Decide for RegisterBroker {
             features: if has_level_2 { self.features.clone() } else { LevelRanges::new() },
             is_dialable: has_level_2 && self.is_dialable,
             shutting_down: false,
-            deletion_defaults: self.deletion_defaults.as_ref().and_then(to_register),
+            deletion_defaults: self.deletion_defaults.as_ref().map(to_register),
         })];
         let after = context.image.apply(&records, context.image.metadata_offset);
         let broker_id = self.broker_id;

@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use super::skipped_ids::draw_first_producer_id;
 use super::{Context, Decide, Decision, Defaults};
-use crate::feature::newest_levels;
+use crate::feature::{FOUNDING_FEATURE, newest_levels};
 use crate::{
-    ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource, Error, FOUNDING_FEATURE, FeatureLevelRecord,
-    GenerationRecord, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, ProducerIdsRecord, Record,
-    RegisterControllerRecord, supported_features,
+    ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource, Error, FeatureLevelRecord, GenerationRecord,
+    LevelRanges, METADATA_FEATURE, METADATA_LEVELS, ProducerIdsRecord, Record, RegisterControllerRecord,
+    supported_features,
 };
 
 /// Gives a new cluster its id and its format. This is the first entry of the log.
@@ -19,8 +19,6 @@ use crate::{
 pub struct Bootstrap {
     /// The level of the metadata, one of [`METADATA_LEVELS`].
     pub level: i16,
-    /// The [level of records](crate::Image::record_level) of a single node, if it is above `level`.
-    pub record_level: Option<i16>,
     /// The cluster's id; `None` draws one.
     pub cluster_id: Option<Uuid>,
     /// The first producer id; `None` draws one.
@@ -38,12 +36,11 @@ pub struct Bootstrap {
 }
 
 impl Default for Bootstrap {
-    /// A cluster of one node, as the first version founded it.
+    /// A cluster of one node.
     fn default() -> Bootstrap {
         let (settings, controllers, features) = Default::default();
         Bootstrap {
             level: METADATA_LEVELS.min,
-            record_level: None,
             cluster_id: None,
             first_producer_id: Some(ProducerId(0)),
             settings,
@@ -54,11 +51,6 @@ impl Default for Bootstrap {
 }
 
 impl Bootstrap {
-    /// A cluster of one node.
-    pub fn of_one() -> Bootstrap {
-        Bootstrap { record_level: Some(METADATA_LEVELS.max), ..Bootstrap::default() }
-    }
-
     /// A cluster of several nodes. `own` are the settings of the founder, which all nodes get.
     pub fn of_several(own: &Defaults) -> Bootstrap {
         let features = newest_levels().map(|(name, level)| (name.to_owned(), level)).collect_map();
@@ -77,7 +69,9 @@ impl Decide for Bootstrap {
         let cluster_id = self.cluster_id.unwrap_or_else(|| Uuid::random(context.entropy));
         let mut records =
             vec![Record::ClusterId(ClusterIdRecord { cluster_id }), feature_level(METADATA_FEATURE, self.level)];
-        records.extend(self.record_level.map(|level| feature_level(FOUNDING_FEATURE, level)));
+        if self.level < 2 {
+            records.push(feature_level(FOUNDING_FEATURE, METADATA_LEVELS.max));
+        }
         let next_producer_id = self.first_producer_id.unwrap_or_else(|| draw_first_producer_id(context.entropy));
         if next_producer_id > ProducerId(0) {
             records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id }));
@@ -170,7 +164,7 @@ fn check_level(context: &Context<'_>, known: &LevelRanges, name: &str, level: i1
     }
 }
 
-/// Refuses a broker whose version lacks a level of one of Kafka's features that the cluster uses. Errors: `LevelNotSupported`.
+/// Refuses a broker whose version lacks a level that the cluster uses. Errors: `LevelNotSupported`.
 pub(super) fn require_support(context: &Context<'_>, node_id: BrokerId, supported: &LevelRanges) -> Result<(), Error> {
     let mut in_use = newest_levels().filter_map(|(name, _)| context.image.features.get_key_value(name));
     match in_use.find(|(name, level)| !supported.get(*name).is_some_and(|levels| levels.contains(**level))) {
@@ -207,19 +201,11 @@ pub(super) fn require_level_2(context: &Context<'_>) -> Result<(), Error> {
     }
 }
 
-/// Refuses a request whose records are of level 3 while older versions must be able to read the metadata. Errors: `UpgradeRequired`.
-pub(super) fn require_level_3(context: &Context<'_>) -> Result<(), Error> {
-    match context.image.record_level() {
-        level if level < 3 => Err(Error::UpgradeRequired { level, required: 3 }),
-        _ => Ok(()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::testing::Cluster;
-    use crate::{LevelRange, RegisterBroker, TRANSACTION_FEATURE};
+    use crate::{LevelRange, MIRROR_FEATURE, RegisterBroker, TRANSACTION_FEATURE};
 
     fn raise(cluster: &mut Cluster, feature: &str, level: i16) -> Result<(), Error> {
         cluster.submit(&UpdateFeatures { levels: [(feature.to_owned(), level)].into(), validate_only: false })
@@ -231,33 +217,35 @@ mod tests {
         assert_eq!(several.image.feature_level(TRANSACTION_FEATURE), 2);
         let mut one = Cluster::founded_by(Bootstrap::default());
         assert_eq!(one.image.feature_level(TRANSACTION_FEATURE), 2);
-        assert!(!one.image.features.contains_key(TRANSACTION_FEATURE), "its metadata is as an older version left it");
+        assert!(!one.image.features.contains_key(TRANSACTION_FEATURE), "a single node needs no record for it");
         raise(&mut one, METADATA_FEATURE, METADATA_LEVELS.max).expect("it is alone");
         assert_eq!(one.image.feature_level(TRANSACTION_FEATURE), 2);
     }
 
     #[test]
-    fn transactions_begin_when_no_older_broker_is_left_and_none_comes_back() {
+    fn a_level_begins_when_no_older_broker_is_left_and_none_comes_back() {
         let mut cluster = Cluster::of(1);
+        let mut features = supported_features();
+        features.insert(MIRROR_FEATURE.to_owned(), LevelRange { min: 0, max: 1 });
         let older = |cluster: &Cluster, start| RegisterBroker {
-            features: [(METADATA_FEATURE.to_owned(), METADATA_LEVELS)].into(),
+            features: features.clone(),
             ..cluster.registration(1, start, true)
         };
-        let feature = TRANSACTION_FEATURE.to_owned();
-        let lacking = Error::LevelNotSupported { node_id: BrokerId(1), feature, level: 2 };
+        let lacking = Error::LevelNotSupported { node_id: BrokerId(1), feature: MIRROR_FEATURE.to_owned(), level: 2 };
         cluster.submit(&older(&cluster, 1)).expect("the cluster uses nothing newer");
-        assert_eq!(raise(&mut cluster, TRANSACTION_FEATURE, 2), Err(lacking.clone()));
-        assert_eq!(cluster.image.feature_level(TRANSACTION_FEATURE), 0);
+        assert_eq!(raise(&mut cluster, MIRROR_FEATURE, 2), Err(lacking.clone()));
+        assert_eq!(cluster.image.feature_level(MIRROR_FEATURE), 1);
 
         cluster.submit(&cluster.registration(1, 2, true)).expect("restarted");
-        assert_eq!(raise(&mut cluster, TRANSACTION_FEATURE, 2), Ok(()));
+        assert_eq!(raise(&mut cluster, MIRROR_FEATURE, 2), Ok(()));
         assert_eq!(cluster.submit(&older(&cluster, 3)), Err(lacking));
     }
 
     #[test]
     fn level_needs_the_support_of_every_node() {
         let mut cluster = Cluster::of(1);
-        let features = LevelRanges::from([(METADATA_FEATURE.to_owned(), LevelRange { min: 1, max: 5 })]);
+        let mut features = supported_features();
+        features.insert(METADATA_FEATURE.to_owned(), LevelRange { min: 1, max: 5 });
         let newer = RegisterBroker { features: features.clone(), ..cluster.registration(1, 1, true) };
         cluster.submit(&newer).expect("new");
         let check = |cluster: &Cluster| {

@@ -18,6 +18,7 @@ mod fencing;
 mod former_addresses;
 mod isr;
 mod levels;
+mod migrate;
 mod mirrors;
 mod missing_replicas;
 mod partitions;
@@ -49,7 +50,6 @@ pub use balance::{Balance, BalanceAction, BalancingMove};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,
 };
-pub use deletion_defaults::RegisterDeletionDefaults;
 pub use directories::AssignDirectories;
 pub use elect_leaders::{ElectLeaders, ElectionReason};
 pub use fencing::{
@@ -58,7 +58,8 @@ pub use fencing::{
 pub use former_addresses::DropAddresses;
 pub use isr::{AlterPartition, IsrMember, PartitionAlteration};
 pub use levels::{Bootstrap, UpdateFeatures};
-use levels::{require_level_2, require_level_3, require_support};
+use levels::{require_level_2, require_support};
+pub use migrate::Migrate;
 pub use mirrors::{
     AlterMirror, AlterMirroredTopics, CopyEvent, CopyReport, CreateMirror, MirrorChange, MirrorError, NewMirroredTopic,
     ReportCopies, TopicsChange,

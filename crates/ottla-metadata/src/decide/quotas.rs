@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, require_level_3};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
 use crate::{ClientQuotaRecord, Error, QuotaEntity, QuotaKind, QuotaValue, Record};
 
 /// Changes quotas. Each entity succeeds or fails by itself. The caller has validated entities and values.
@@ -30,7 +30,6 @@ impl Decide for AlterClientQuotas {
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         let mut records = Vec::new();
         let alter = |QuotaAlteration { entity, changes }: &QuotaAlteration| {
-            require_level_3(context)?;
             if records.len() + changes.len() > RECORDS_PER_REQUEST_MAX {
                 return Err(Error::TooLarge);
             }
@@ -78,24 +77,14 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_of_an_older_version_needs_an_upgrade() {
-        for level in [1, 2] {
-            let mut cluster = Cluster::founded_at(level);
-            assert_eq!(cluster.submit(&alter(Some(1.0))), [Err(Error::UpgradeRequired { level, required: 3 })]);
-            upgrade(&mut cluster, 3);
-            assert_eq!(cluster.submit(&alter(Some(1.0))), [Ok(())]);
-        }
-    }
-
-    #[test]
     fn a_new_single_node_has_quotas_and_keeps_them_in_a_cluster() {
-        let mut cluster = Cluster::founded_by(Bootstrap::of_one());
+        let mut cluster = Cluster::founded_by(Bootstrap::default());
         cluster.start(0, 1, true);
         assert_eq!(cluster.submit(&alter(Some(1.0))), [Ok(())]);
         assert_eq!(cluster.through_snapshot().metadata_level(), 1);
         upgrade(&mut cluster, 2);
         assert_eq!(cluster.image.metadata_level(), METADATA_LEVELS.max);
-        assert!(!cluster.image.features.contains_key(crate::FOUNDING_FEATURE));
+        assert!(!cluster.image.features.contains_key(crate::feature::FOUNDING_FEATURE));
         assert_eq!(cluster.through_snapshot().client_quotas.len(), 1);
     }
 }

@@ -12,11 +12,11 @@ use ottla_base::{
 use super::levels::feature_level;
 use super::settings::write_caching;
 use super::{Bootstrap, Context, Decide, RestoreCluster, registry};
-use crate::feature::newest_levels;
+use crate::feature::{FOUNDING_FEATURE, newest_levels};
 use crate::{
-    Acl, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, ConfigRecord, ConfigResource, FOUNDING_FEATURE,
-    Image, METADATA_FEATURE, METADATA_LEVELS, Partition, PartitionRecord, PatternType, ProducerIdsRecord, Record,
-    TopicRecord, Topics,
+    Acl, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, ConfigRecord, ConfigResource, Image,
+    METADATA_FEATURE, METADATA_LEVELS, Partition, PartitionRecord, PatternType, ProducerIdsRecord, Record, TopicRecord,
+    Topics,
 };
 
 /// The settings under which a topic keeps all its records.
@@ -101,7 +101,7 @@ impl Rebuild {
         match &topic.internal_configs {
             Some(internal) => {
                 configs.extend(internal.clone());
-                records.extend(registry::mark(image, name.as_str()));
+                records.extend(registry::mark(name.as_str()));
             }
             None => configs.extend(configs_of_found_topic(self.with_append_time.contains(&name))),
         }
@@ -192,7 +192,7 @@ mod tests {
         };
         let rebuild = Rebuild {
             node_id: BrokerId(1),
-            bootstrap: Bootstrap::of_one(),
+            bootstrap: Bootstrap::default(),
             topics: vec![topic("t", 1, None), topic(REGISTRY_TOPIC, 2, Some(BTreeMap::new()))],
             with_append_time: BTreeSet::new(),
             share_groups: BTreeSet::new(),

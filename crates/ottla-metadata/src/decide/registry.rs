@@ -2,13 +2,11 @@
 
 use super::levels::feature_level;
 use crate::feature::REGISTRY_TOPIC_FEATURE;
-use crate::{Error, Image, REGISTRY_FEATURE, REGISTRY_TOPIC, Record, Topic};
+use crate::{Error, Image, REGISTRY_TOPIC, Record, Topic};
 
-/// The record that marks a new topic as the registry's. Brokers that have the registry do not let clients create a
-/// topic of this name, so once all have it, the creator is the registry.
-pub(super) fn mark(image: &Image, topic: &str) -> Option<Record> {
-    let is_registry = topic == REGISTRY_TOPIC && image.feature_level(REGISTRY_FEATURE) > 0;
-    is_registry.then(|| feature_level(REGISTRY_TOPIC_FEATURE, 1))
+/// The record that marks a new topic as the registry's. Brokers do not let clients create a topic of this name.
+pub(super) fn mark(topic: &str) -> Option<Record> {
+    (topic == REGISTRY_TOPIC).then(|| feature_level(REGISTRY_TOPIC_FEATURE, 1))
 }
 
 /// Rejects a change that could lose records, if `topic` is the registry's. Errors: `RegistryTopic`.
@@ -31,7 +29,7 @@ mod tests {
     use crate::testing::Cluster;
     use crate::{
         AlterConfigs, ConfigChange, ConfigResource, CreatePartitions, CreateTopics, DeleteTopics, NewPartitions,
-        NewTopic, ResourceChange, TopicReference, UpdateFeatures,
+        NewTopic, ResourceChange, TopicReference,
     };
 
     fn name() -> TopicName {
@@ -64,9 +62,8 @@ mod tests {
     fn only_a_topic_that_was_created_for_the_registry_is_protected() {
         let mut cluster = Cluster::of(1);
         create(&mut cluster);
-        let levels = [(REGISTRY_FEATURE.to_owned(), 1)].into();
-        cluster.submit(&UpdateFeatures { levels, validate_only: false }).unwrap();
-        assert_eq!(cluster.image.registry_topic(), None, "a user created it before the upgrade");
+        cluster.image.apply_record(&feature_level(REGISTRY_TOPIC_FEATURE, 0));
+        assert_eq!(cluster.image.registry_topic(), None, "a user created it before there was a registry");
         assert_eq!(harm(&mut cluster), [Ok(()), Ok(()), Ok(())]);
 
         create(&mut cluster);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_base::{Principal, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Decide, Decision, require_level_3};
+use super::{Context, Decide, Decision};
 use crate::{DelegationToken, Error, Record, RemoveDelegationTokenRecord};
 
 /// The largest number of tokens in a cluster. Every user may create tokens, and every node holds all of them.
@@ -26,9 +26,8 @@ impl Decide for CreateDelegationToken {
 
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         let tokens = || context.image.credentials.tokens();
-        let response = require_level_3(context);
-        if response.is_err() || context.image.credentials.token(&self.token.token_id).is_some() {
-            return Decision::unchanged(response);
+        if context.image.credentials.token(&self.token.token_id).is_some() {
+            return Decision::unchanged(Ok(()));
         }
         let owned = tokens().filter(|token| token.owner == self.token.owner).count();
         let mut records = Vec::new();
@@ -40,7 +39,7 @@ impl Decide for CreateDelegationToken {
             }
         }
         records.push(Record::DelegationToken(self.token.clone().into()));
-        Decision { records, response }
+        Decision { records, response: Ok(()) }
     }
 }
 

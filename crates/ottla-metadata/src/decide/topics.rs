@@ -169,7 +169,7 @@ fn create_topic(
         missing_replicas,
     };
     let mut records = vec![Record::Topic(TopicRecord { name: topic.name.clone(), topic_id })];
-    records.extend(registry::mark(context.image, topic.name.as_str()));
+    records.extend(registry::mark(topic.name.as_str()));
     if missing_replicas > 0 {
         records.push(wanted_replicas(topic_id, Some(created_topic.replication_factor + missing_replicas)));
     }

@@ -6,7 +6,7 @@ use ottla_base::Principal;
 use serde::{Deserialize, Serialize};
 
 use super::tokens::removal;
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, require_level_3};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
 use crate::{Error, InitialUserRecord, Record, ScramCredentials, UserScramCredentialRecord};
 
 /// Sets and removes credentials. Each user succeeds or fails by itself. The caller has validated names and credentials.
@@ -26,7 +26,6 @@ impl Decide for AlterUserScramCredentials {
         let credentials = &context.image.credentials;
         let (mut records, mut deleted) = (Vec::new(), BTreeSet::new());
         let alter = |change: &UserScramCredentialRecord| {
-            require_level_3(context)?;
             if self.changes.len() > RECORDS_PER_REQUEST_MAX {
                 return Err(Error::TooLarge);
             }
@@ -58,9 +57,6 @@ impl Decide for AddInitialUsers {
     type Response = Result<Vec<String>, Error>;
 
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
-        if let Err(error) = require_level_3(context) {
-            return Decision::unchanged(Err(error));
-        }
         let current = &context.image.credentials;
         let (mut records, mut added) = (Vec::new(), Vec::new());
         for (name, credentials) in self.users.iter().filter(|(name, _)| !current.has_had_initial_user(name)) {

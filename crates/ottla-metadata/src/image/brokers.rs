@@ -40,7 +40,7 @@ pub struct Broker {
     /// True if the broker is about to stop: it keeps only the leaderships that no other broker can take, and joins no
     /// ISR. Level 2.
     pub shutting_down: bool,
-    /// `None` if the broker has not run since the metadata reached [`DeletionDefaults::LEVEL`].
+    /// `None` if the broker has not run since the [migration](crate::Migrate).
     pub deletion_defaults: Option<DeletionDefaults>,
 }
 
@@ -55,9 +55,6 @@ pub struct DeletionDefaults {
 }
 
 impl DeletionDefaults {
-    /// The first metadata level that holds them.
-    pub const LEVEL: i16 = 4;
-
     /// The `earlier` entries that still count for a broker that has `configured`. `ottla-settings` defines their keys.
     pub fn dropped_from(
         mut earlier: BTreeMap<String, String>,

@@ -12,7 +12,7 @@ use crate::{Image, Record, RemoveTopicRecord, TopicRecord};
 /// The number of deletions that an image keeps. Each takes about 50 bytes in a snapshot.
 const TOPICS_MAX: usize = 10_000;
 
-/// The newest deletions, the oldest first. A snapshot that an older release has written has none.
+/// The newest deletions, the oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeletedTopics(Arc<VecDeque<TopicId>>);
 

@@ -9,15 +9,13 @@
 //!                      └── 5   6   7   8   9  restored from a copy at 4: offset 8 is in term c, so the two have forked
 //!                          term c
 //! ```
-//!
-//! Below level 4 there are no terms, so the newest entries (`checksums.rs`) and the producer ids are compared.
 
 use std::sync::Arc;
 
 use ottla_base::{Generation, Offset, ProducerId, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::{DecodeError, EntryChecksum, Image, TermRecord, decode_records};
+use crate::{DecodeError, Image, TermRecord, decode_records};
 
 /// The number of terms that an image keeps.
 const TERMS_MAX: usize = 10_000;
@@ -29,15 +27,12 @@ pub struct HistoryPosition {
     pub generation: Option<Generation>,
     /// The generations that recoveries have ended, to which the node must not return.
     pub earlier: Vec<Generation>,
-    /// The id of the term; `None` below level 4.
+    /// The id of the term; `None` before the first one.
     pub term: Option<Uuid>,
     /// The metadata offset.
     pub offset: Offset,
     /// The first producer id that was not allocated, if it is known.
     pub next_producer_id: Option<ProducerId>,
-    /// The last entries up to the offset, if there is no term.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub entries: Vec<EntryChecksum>,
 }
 
 /// The relation of a [`HistoryPosition`] to the history of an image.
@@ -83,11 +78,7 @@ impl HistoryPosition {
 impl Image {
     /// The image after the committed entry at `offset`, whose encoded records are `bytes`.
     pub fn apply_entry(&self, bytes: &[u8], offset: Offset) -> Result<Image, DecodeError> {
-        let mut image = self.apply(&decode_records(bytes)?, offset).join_fragments()?;
-        if self.terms.is_empty() {
-            image.checksums.push(offset, bytes);
-        }
-        Ok(image)
+        self.apply(&decode_records(bytes)?, offset).join_fragments()
     }
 
     /// The position of this image.
@@ -98,7 +89,6 @@ impl Image {
             term: self.term_id(),
             offset: self.metadata_offset,
             next_producer_id: Some(self.next_producer_id),
-            entries: if self.terms.is_empty() { self.checksums.newest() } else { Vec::new() },
         }
     }
 
@@ -107,7 +97,7 @@ impl Image {
         self.generation.as_ref().is_some_and(|generation| !generation.earlier.is_empty())
     }
 
-    /// The id of the newest term; `None` below level 4.
+    /// The id of the newest term; `None` before the first one.
     pub fn term_id(&self) -> Option<Uuid> {
         self.terms.last().map(|term| term.term_id)
     }
@@ -139,10 +129,6 @@ impl Image {
     }
 
     fn relation_in_generation(&self, position: &HistoryPosition) -> Relation {
-        if position.entries.iter().any(|entry| self.checksums.contradict(entry)) {
-            return Relation::Forked;
-        }
-
         if position.offset > self.metadata_offset {
             let is_known = position.term.is_none_or(|id| self.terms.iter().any(|term| term.term_id == id));
             let has_ended = is_known && position.term != self.term_id();
@@ -174,21 +160,8 @@ mod tests {
     use ottla_base::Timestamp;
 
     use super::*;
-    use crate::image::checksums::CHECKSUMS_MAX;
     use crate::testing::Cluster;
-    use crate::{ConfigRecord, ConfigResource, Record, RecoverQuorum, encode_records};
-
-    /// `image` after an entry for each letter of `log`. A space is an entry of Raft's own.
-    fn with_entries(image: &Image, log: &str) -> Image {
-        let mut next = image.clone();
-        for (letter, distance) in log.chars().zip(1_i64..).filter(|(letter, _)| *letter != ' ') {
-            let (resource, mut bytes) = (ConfigResource::ClusterDefault, Vec::new());
-            let record = ConfigRecord { resource, name: "name".to_owned(), value: Some(letter.into()) };
-            encode_records(&[Record::Config(record)], &mut bytes);
-            next = next.apply_entry(&bytes, image.metadata_offset + distance).unwrap();
-        }
-        next
-    }
+    use crate::{Record, RecoverQuorum};
 
     fn with_term(image: &Image, id: u128, entries: i64) -> Image {
         let term = TermRecord { term_id: Uuid(id.to_be_bytes()), after: image.metadata_offset };
@@ -211,25 +184,6 @@ mod tests {
             let expected = if entries < 5 { Relation::Ahead } else { Relation::Forked };
             assert_eq!(restored.relation_of(&in_next_term.position()), expected);
         }
-    }
-
-    #[test]
-    fn without_terms_other_entries_show_a_rollback() {
-        let backup = with_entries(&Cluster::of(1).image, "ab");
-        let position = with_entries(&backup, "cd").position();
-        let relation = |log| with_entries(&backup, log).relation_of(&position);
-        assert_eq!(["", "c"].map(relation), [Relation::Ahead; 2]);
-        assert_eq!(["cd", "cd e"].map(relation), [Relation::Included; 2]);
-        assert_eq!(["x", "xd", "cxyz", "  cd"].map(relation), [Relation::Forked; 4]);
-    }
-
-    #[test]
-    fn entries_that_an_image_does_not_remember_show_no_rollback() {
-        let old = with_entries(&Cluster::of(1).image, "ab");
-        let from_snapshot = Image::from_snapshot(&old.snapshot(), old.metadata_offset);
-        assert!(old.includes(&from_snapshot.position()));
-        assert!(with_entries(&from_snapshot, " c").includes(&old.position()));
-        assert!(with_entries(&old, &"c".repeat(CHECKSUMS_MAX)).includes(&old.position()));
     }
 
     #[test]

@@ -6,7 +6,6 @@
 mod acl_marks;
 mod acls;
 mod brokers;
-mod checksums;
 mod credentials;
 mod deleted_topics;
 mod former_epochs;
@@ -23,17 +22,16 @@ use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, Prod
 pub use acl_marks::AclMarks;
 pub use acls::Acls;
 pub use brokers::{Broker, Brokers, DeletionDefaults};
-pub use checksums::{EntryChecksum, EntryChecksums};
 pub use credentials::Credentials;
 pub(crate) use deleted_topics::DeletedTopics;
 pub use history::{HistoryPosition, Relation};
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 
-use crate::feature::{REGISTRY_TOPIC_FEATURE, newest_levels};
+use crate::feature::{FOUNDING_FEATURE, REGISTRY_TOPIC_FEATURE, newest_levels};
 use crate::{
-    ClientQuotas, ConfigResource, FOUNDING_FEATURE, FragmentRecord, GenerationRecord, METADATA_FEATURE,
-    METADATA_LEVELS, Mirrors, REGISTRY_TOPIC, RegisterControllerRecord, TermRecord,
+    ClientQuotas, ConfigResource, FragmentRecord, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS, Mirrors,
+    REGISTRY_TOPIC, RegisterControllerRecord, TermRecord,
 };
 
 /// The setting of the cluster that suspends all deletion by policy.
@@ -78,10 +76,8 @@ pub struct Image {
     pub next_producer_id: ProducerId,
     /// The generation of the metadata log, with its secret; `None` at metadata level 1.
     pub generation: Option<Arc<GenerationRecord>>,
-    /// The newest terms of active controllers, the oldest first. Empty below level 4.
+    /// The newest terms of active controllers, the oldest first.
     pub terms: Arc<Vec<TermRecord>>,
-    /// The newest entries before the first term, as far as this node has applied them.
-    pub checksums: EntryChecksums,
     /// The registered controllers, by id. Empty at metadata level 1.
     pub controllers: Arc<BTreeMap<BrokerId, Arc<RegisterControllerRecord>>>,
     /// The ACLs. Two images have the same pointer if no ACL has changed between them.
@@ -119,7 +115,6 @@ impl Image {
             next_producer_id: ProducerId(0),
             generation: None,
             terms: Arc::default(),
-            checksums: EntryChecksums::default(),
             controllers: Arc::default(),
             acls: Arc::default(),
             acl_marks: AclMarks::default(),
@@ -145,15 +140,9 @@ impl Image {
         self.features.get(feature).copied().or_else(|| Some(of_one()?.1)).unwrap_or(0)
     }
 
-    /// The highest level of which records may be written. That is the metadata's, unless a single node was founded by a version that knows
-    /// a higher one: it stays at level 1 until others are to join it, but has no older version to go back to.
-    pub fn record_level(&self) -> i16 {
+    /// The highest level of which records may be written. That is the metadata's, except on a single node.
+    pub(crate) fn record_level(&self) -> i16 {
         self.features.get(FOUNDING_FEATURE).copied().unwrap_or_else(|| self.metadata_level())
-    }
-
-    /// True if the cluster may have nodes of version 0.4 or older, which would misread newer requests and settings.
-    pub fn may_have_version_0_4(&self) -> bool {
-        self.record_level() < 4
     }
 
     /// The topic of the schema registry. A topic of that name which a user created with an older version is not it.

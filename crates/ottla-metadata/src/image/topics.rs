@@ -67,7 +67,7 @@ pub struct Partition {
     /// replica returns. Level 2.
     pub candidates: Vec<Candidate>,
     /// The last epoch whose leader was not known to have all acknowledged records. A replica that returns at any later
-    /// time learns from it that the older records which it has to truncate may have been acknowledged. Level 4.
+    /// time learns from it that the older records which it has to truncate may have been acknowledged.
     pub unclean_epoch: Option<LeaderEpoch>,
 }
 

@@ -5,7 +5,7 @@ use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 use super::codec::{DecodeError, Reader, Writer};
 use crate::{Backup, LogStart, LogStartRecord, Restore, RestoreBroker, RestoreScope, RootId};
 
-/// The tags of a restore's scope. The last one needs level 3 of the backup's feature.
+/// The tags of a restore's scope.
 const CLUSTER: u8 = 0;
 const TOPIC: u8 = 1;
 const SHARING_TOPIC: u8 = 2;

@@ -135,34 +135,6 @@ fn version(record: &Record) -> u64 {
     u64::from(has_more)
 }
 
-/// The level of the metadata from which on `record` may be written.
-pub(crate) fn level_of(record: &Record) -> i16 {
-    match record {
-        Record::RegisterBroker(r) if r.deletion_defaults.is_some() => DeletionDefaults::LEVEL,
-        Record::Partition(r) if r.state.unclean_epoch.is_some() => 4,
-        Record::MirroredPartition(r) if r.version() > 0 => 4,
-        Record::Fragment(_) => 4,
-        Record::ClientQuota(_)
-        | Record::Acl(_)
-        | Record::RemoveAcl(_)
-        | Record::AclMark(_)
-        | Record::UserScramCredential(_)
-        | Record::InitialUser(_)
-        | Record::DelegationToken(_)
-        | Record::RemoveDelegationToken(_)
-        | Record::Mirror(_)
-        | Record::RemoveMirror(_)
-        | Record::MirroredTopic(_)
-        | Record::MirroredPartition(_)
-        | Record::Config(ConfigRecord {
-            resource: ConfigResource::Group(_) | ConfigResource::ClientMetrics(_), ..
-        }) => 3,
-        Record::Term(_) | Record::Backup(_) | Record::LogStart(_) => 4,
-        _ if version(record) > 0 || record_type(record) > 10 => 2,
-        _ => 1,
-    }
-}
-
 fn encode_record(record: &Record, w: &mut Writer<'_>) {
     let has_more = version(record) > 0;
     w.unsigned(record_type(record));

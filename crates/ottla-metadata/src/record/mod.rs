@@ -5,8 +5,7 @@
 //! their subject.
 //!
 //! The metadata has a [level](crate::Image::metadata_level). Level 1 serves a cluster of one node; what several nodes need is marked with
-//! "Level 2", and is empty or absent at level 1. What came later is marked with its level too, and may be written if the
-//! [level of records](crate::Image::record_level) has reached that.
+//! "Level 2", and is empty or absent at level 1.
 
 mod acls;
 mod backup;
@@ -21,7 +20,6 @@ mod tests;
 
 pub use codec::DecodeError;
 pub use credentials::{InitialUserRecord, RemoveDelegationTokenRecord, UserScramCredentialRecord};
-pub(crate) use encoding::level_of;
 pub use encoding::{decode_records, decode_records_without_acls, encode_records};
 pub use mirrors::{AclMarkRecord, MirroredPartitionRecord, MirroredTopicRecord, RemoveMirrorRecord};
 
@@ -69,22 +67,21 @@ pub enum Record {
     UnregisterBroker(UnregisterBrokerRecord),
     /// A topic shall have more replicas than it has, or no longer. Level 2.
     WantedReplicas(WantedReplicasRecord),
-    /// A client quota has a value, or no longer has one. Level 3.
+    /// A client quota has a value, or no longer has one.
     ClientQuota(ClientQuotaRecord),
-    /// An ACL exists, and has no [mark](crate::AclMarks). Level 3.
+    /// An ACL exists, and has no [mark](crate::AclMarks).
     Acl(Acl),
-    /// An ACL is gone. Level 3.
+    /// An ACL is gone.
     RemoveAcl(Acl),
-    /// A user has a SCRAM credential, or no longer has it. Level 3.
+    /// A user has a SCRAM credential, or no longer has it.
     UserScramCredential(UserScramCredentialRecord),
-    /// A user that a node's settings name has been added, and is never added again. Level 3.
+    /// A user that a node's settings name has been added, and is never added again.
     InitialUser(InitialUserRecord),
-    /// A delegation token exists, or has another expiry. Level 3.
+    /// A delegation token exists, or has another expiry.
     DelegationToken(Arc<DelegationToken>),
-    /// A delegation token is gone. Level 3.
+    /// A delegation token is gone.
     RemoveDelegationToken(RemoveDelegationTokenRecord),
-    /// A mirror exists, or has another state. This and the next three need level 3 and the
-    /// [feature](crate::MIRROR_FEATURE).
+    /// A mirror exists, or has another state.
     Mirror(Arc<Mirror>),
     /// A mirror is gone.
     RemoveMirror(RemoveMirrorRecord),
@@ -92,11 +89,11 @@ pub enum Record {
     MirroredTopic(MirroredTopicRecord),
     /// The copy of a partition has another state.
     MirroredPartition(MirroredPartitionRecord),
-    /// A controller makes its first change since it became the active one. Level 4.
+    /// A controller makes its first change since it became the active one.
     Term(TermRecord),
-    /// The backup has another state. It needs level 4 and the [feature](crate::BACKUP_FEATURE).
+    /// The backup has another state.
     Backup(Arc<crate::Backup>),
-    /// A partition is tiered and has this log start, or is no longer tiered. It needs level 2 of the same feature.
+    /// A partition is tiered and has this log start, or is no longer tiered.
     LogStart(crate::LogStartRecord),
     /// An ACL has a mirror's mark, or no longer has it. It needs level 2 of the [feature](crate::MIRROR_FEATURE).
     AclMark(AclMarkRecord),
@@ -319,9 +316,9 @@ pub enum ConfigResource {
     Broker(BrokerId),
     /// All brokers: Kafka's broker resource with the empty name.
     ClusterDefault,
-    /// A group, which need not exist. Level 3.
+    /// A group, which need not exist.
     Group(String),
-    /// A subscription to clients' metrics (KIP-714), which exists while it has settings. Level 3.
+    /// A subscription to clients' metrics (KIP-714), which exists while it has settings.
     ClientMetrics(String),
 }
 

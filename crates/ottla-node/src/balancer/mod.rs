@@ -72,7 +72,7 @@ async fn wait_until_wanted(context: &NodeContext, published: &mut PublishedImage
 /// Once it is switched off, it still has to end its moves and its status.
 fn is_wanted(context: &NodeContext, image: &Image) -> bool {
     let is_on = context.live_settings.get().replication.auto_balance_enable && image.brokers.len() > 1;
-    (is_on || image.balancing_status().is_some() || image.lists_balancing_moves()) && !image.may_have_version_0_4()
+    is_on || image.balancing_status().is_some() || image.lists_balancing_moves()
 }
 
 fn connect(context: &NodeContext, forwarder: &Forwarder) -> Admin {

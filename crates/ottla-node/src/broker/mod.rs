@@ -3,11 +3,9 @@
 //! - `registration.rs`: registers the broker, and has it unfenced.
 //! - `membership.rs`: keeps it in the cluster from then on, and performs the controlled shutdown.
 //! - `old_copy.rs`: has the cluster notice an old copy of its disks.
-//! - `deletion_policy.rs`: registers its retention defaults after an upgrade, and logs when deletion is held back.
-//! - `former_retention.rs`: protects the records of a release that did not store its defaults.
+//! - `deletion_policy.rs`: logs when deletion is held back.
 
 mod deletion_policy;
-mod former_retention;
 mod membership;
 mod old_copy;
 mod registration;
@@ -53,7 +51,6 @@ impl BrokerRole {
         coordinators: &Arc<Coordinators>,
         sockets: &[BoundSocket],
     ) -> anyhow::Result<(BrokerRole, Reconciler)> {
-        let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
         let mut old_copy_guard = OldCopyGuard::begin(context, quorum, storage).await;
         quorum.fence_others_if_standalone(context).await?;
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
@@ -76,7 +73,7 @@ impl BrokerRole {
         let clock = context.environment.clock.clone();
         let lease = heartbeats.as_ref().map(|it| MetadataLease::start(it, published.clone(), clock, &context.scope));
         let membership = heartbeats.map(|heartbeats| Membership::start(context, quorum, &publisher, heartbeats, epoch));
-        deletion_policy::start(context, quorum, publisher.published(), epoch, dropped_defaults);
+        context.scope.spawn(deletion_policy::log_changes(context.live_settings.clone(), publisher.published()));
         ReplicaMonitor::start(context, quorum, storage, replication, publisher, epoch);
         // Every log that the metadata knows has been claimed by now.
         storage.set_strays_aside(context).await;

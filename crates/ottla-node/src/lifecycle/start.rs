@@ -4,8 +4,8 @@
 //! lock directories ► recover logs ► bind ► join the quorum ► register ► apply the metadata ► unfence ► serve
 //! ```
 //!
-//! The steps before the quorum need no other node, so that nodes that start together find each other. A controller-only node registers no
-//! broker, and has no partitions and no client listeners; all other steps are the same.
+//! Except on the data of another release, the steps before the quorum need no other node, so that nodes that start together find each
+//! other. A controller-only node registers no broker, and has no partitions and no client listeners; all other steps are the same.
 
 use std::net::SocketAddr;
 
@@ -25,7 +25,8 @@ use crate::logs::{LogDirectories, Storage};
 use crate::name_monitor::NameMonitor;
 use crate::problems::NodeProblems;
 use crate::quorum::{
-    MetadataCheckpoints, Quorum, check_has_metadata, forget_if_emptied, note_restore, with_rebuild_remedy,
+    MetadataCheckpoints, Quorum, await_majority, check_has_metadata, forget_if_emptied, note_restore,
+    with_rebuild_remedy,
 };
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
@@ -38,6 +39,7 @@ use crate::{backup, balancer, coordinators, mirrors, restore_gate, server};
 pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let NodeContext { settings, environment: Environment { disk, entropy, .. }, .. } = &context;
     let initial_users = initial_users::parse(settings.credentials.initial_users.expose(), &**entropy)?;
+    let versions = await_majority(&context).await?;
     let directories = LogDirectories::open(disk, settings, &**entropy)?;
     forget_if_emptied(&directories)?;
     note_restore(settings, directories.metadata())?;
@@ -59,12 +61,13 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     // Join the cluster.
     let is_restart = storage.directories.metadata().cluster_id().is_some();
     check_has_metadata(settings, &storage.directories)?;
-    let quorum = Quorum::start(&context, &storage.directories, &security, incarnation).await;
+    let quorum = Quorum::start(&context, &storage.directories, &security, incarnation, versions).await;
     let quorum = quorum.map_err(|error| with_rebuild_remedy(settings, error))?;
     let join = async {
         let cluster_id = quorum.cluster_id()?;
         storage.directories.adopt_cluster(&cluster_id)?;
         quorum.reach_stored_position().await?;
+        quorum.await_migration().await?;
         quorum.report_restore(&context, storage.directories.metadata()).await?;
         quorum.compare_logs(&context, &storage.logs).await?;
         let (broker, reconciler) = if settings.node.process_roles.broker {

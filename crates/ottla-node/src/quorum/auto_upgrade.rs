@@ -32,11 +32,11 @@ pub(super) fn expects_brokers(settings: &BrokerSettings) -> bool {
         && settings.controller_listeners().all(is_protected)
 }
 
-/// Waits until the cluster is bootstrapped. Returns true if an upgrade excludes no version that could open this node's data.
+/// Waits until the cluster is bootstrapped. Returns true if it is still at the level of a single node.
 pub(super) async fn may_upgrade(quorum: &Quorum) -> bool {
     let mut images = quorum.images();
     let founded = images.wait_for(|image| image.cluster_id.is_some()).await;
-    founded.is_ok_and(|image| image.metadata_level() < MULTI_NODE_LEVEL && image.record_level() >= MULTI_NODE_LEVEL)
+    founded.is_ok_and(|image| image.metadata_level() < MULTI_NODE_LEVEL)
 }
 
 /// Upgrades the metadata once a broker has connected.
@@ -45,7 +45,8 @@ pub(super) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
     if quorum.image().metadata_level() >= MULTI_NODE_LEVEL {
         return;
     }
-    let levels = [(METADATA_FEATURE.to_owned(), quorum.image().record_level())].into();
+    // The controller raises it to the level of the node's records.
+    let levels = [(METADATA_FEATURE.to_owned(), MULTI_NODE_LEVEL)].into();
     match quorum.execute(UpdateFeatures { levels, validate_only: false }).await {
         Ok(()) => {
             tracing::info!("upgraded the single-node metadata so that another broker can join")

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ottla_base::{Lane, LeaderEpoch, Offset};
 use ottla_metadata::{HistoryPosition, Image, SeenMetadata};
 use ottla_net::{TaskScope, offload, timer};
-use ottla_storage::disk::{self, atomic_write, read_file};
+use ottla_storage::disk::{self, Disk, atomic_write, read_file};
 use ottla_storage::{DirectoryFailure, LogDirectory};
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,9 @@ struct Checkpoint {
     position: HistoryPosition,
     /// The highest leader epoch of any partition.
     leader_epoch_max: Option<LeaderEpoch>,
+    /// True if the metadata needs no migration. Earlier releases write the file without it.
+    #[serde(default)]
+    is_migrated: bool,
 }
 
 /// The tasks that keep the files current.
@@ -110,7 +113,7 @@ fn write(
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let leader_epoch_max = partitions.map(|partition| partition.leader_epoch).max();
     let offset = position.offset;
-    let text = encode(&Checkpoint { position, leader_epoch_max });
+    let text = encode(&Checkpoint { position, leader_epoch_max, is_migrated: !image.needs_migration() });
 
     atomic_write(&**directory.disk(), &directory.path().join(FILE_NAME), text.as_bytes()).inspect_err(|error| {
         // It may have been a sync of the directory, whose error no other writer would see again.
@@ -137,6 +140,12 @@ pub(super) fn read_at(directory: &LogDirectory, path: &Path) -> Option<HistoryPo
     Some(decode(&bytes)?.position)
 }
 
+/// True if the node has had migrated metadata on the log directory at `path`, which need not be open. Blocks.
+pub(super) fn is_migrated(disk: &dyn Disk, path: &Path) -> bool {
+    let bytes = read_file(disk, &path.join(FILE_NAME), FILE_BYTES_MAX).ok().flatten();
+    bytes.and_then(|bytes| decode(&bytes)).is_some_and(|checkpoint| checkpoint.is_migrated)
+}
+
 /// Orders the positions of one node.
 pub(super) fn progress(position: &HistoryPosition) -> (usize, Offset) {
     (position.earlier.len(), position.offset)
@@ -144,7 +153,7 @@ pub(super) fn progress(position: &HistoryPosition) -> (usize, Offset) {
 
 /// The facts that a recovery has to continue beyond. Blocks.
 pub(super) fn read_seen(directories: &LogDirectories) -> disk::Result<SeenMetadata> {
-    let Some(Checkpoint { position, leader_epoch_max }) = read_newest(directories)? else {
+    let Some(Checkpoint { position, leader_epoch_max, .. }) = read_newest(directories)? else {
         return Ok(SeenMetadata::default());
     };
     let generations = position.earlier.into_iter().chain(position.generation).collect();
@@ -198,7 +207,6 @@ fn decode(bytes: &[u8]) -> Option<Checkpoint> {
 #[cfg(test)]
 mod tests {
     use ottla_base::{Offset, Uuid};
-    use ottla_metadata::EntryChecksum;
 
     use super::*;
 
@@ -210,9 +218,8 @@ mod tests {
             term: Some(Uuid([7; 16])),
             offset: Offset(41),
             next_producer_id: None,
-            entries: vec![EntryChecksum { offset: Offset(41), crc: 9 }],
         };
-        let checkpoint = Checkpoint { position, leader_epoch_max: Some(LeaderEpoch(3)) };
+        let checkpoint = Checkpoint { position, leader_epoch_max: Some(LeaderEpoch(3)), is_migrated: true };
         let bytes = encode(&checkpoint).into_bytes();
         assert_eq!(decode(&bytes).as_ref(), Some(&checkpoint));
 

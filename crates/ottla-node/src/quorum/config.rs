@@ -1,5 +1,6 @@
 //! Derives the controller's options and the node's identity from the settings.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use ottla_base::{BrokerId, Incarnation, ProducerId, Uuid};
@@ -7,7 +8,7 @@ use ottla_controller::{Options, Seams};
 use ottla_metadata::{Bootstrap, Defaults, HistoryPosition};
 use ottla_net::TaskScope;
 use ottla_net::transport::Endpoint;
-use ottla_peer::{ConfiguredVoter, ControllerIdentity, Identity, VERSIONS};
+use ottla_peer::{ConfiguredVoter, ControllerIdentity, Identity};
 use ottla_settings::{BrokerSettings, ControllerAddress, Layers, Source, describe_broker};
 use ottla_storage::{LogDirectory, QUORUM_FOLDER};
 
@@ -18,7 +19,7 @@ use crate::logs::LogDirectories;
 pub(super) fn options(settings: &BrokerSettings, layers: &Layers, directory: &LogDirectory) -> anyhow::Result<Options> {
     let defaults = configured_defaults(layers)?;
     let is_whole_cluster = settings.is_sole_voter() && settings.node.process_roles.broker;
-    let founding = if is_whole_cluster { Bootstrap::of_one() } else { Bootstrap::of_several(&defaults) };
+    let founding = if is_whole_cluster { Bootstrap::default() } else { Bootstrap::of_several(&defaults) };
     let cluster_id = settings.cluster_id().and_then(|id| id.parse::<Uuid>().ok());
     let first_producer_id = settings.node.first_producer_id.map(|id| ProducerId(id.into()));
     let replication = &settings.replication;
@@ -59,6 +60,7 @@ pub(super) fn seams(scope: &TaskScope, environment: &Environment, directory: &Lo
 pub(super) fn identity(
     settings: &BrokerSettings,
     incarnation: Incarnation,
+    versions: RangeInclusive<i16>,
     directories: &LogDirectories,
     position: Option<HistoryPosition>,
 ) -> Identity {
@@ -66,7 +68,7 @@ pub(super) fn identity(
     let had_cluster = metadata.cluster_id().is_some();
     let controller = ControllerIdentity::new(metadata.id(), had_cluster);
     Identity {
-        versions: VERSIONS,
+        versions,
         node_id: BrokerId(settings.node.node_id),
         incarnation,
         start_counter: directories.start_counter(),

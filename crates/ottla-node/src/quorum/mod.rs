@@ -8,6 +8,7 @@
 //! - `location.rs`: keeps a copy of the disks from dialling its original.
 //! - `log_evidence.rs`: the rollbacks that only the log directories show.
 //! - `auto_upgrade.rs`: upgrades a single node when the first broker joins. `recover.rs`: `ottla quorum recover`.
+//! - `migration.rs`: holds a node back until its cluster can migrate older data.
 //! - `rebuild/`: `ottla quorum rebuild`, and the errors of a start that name it.
 //! - `checkpoint.rs`: stores the position that this node has reached. `rollback.rs`: compares it at the next start.
 //! - `witness.rs`: notices a backup that has replaced it.
@@ -17,6 +18,7 @@ mod checkpoint;
 mod config;
 mod location;
 mod log_evidence;
+mod migration;
 mod rebuild;
 mod recover;
 mod rollback;
@@ -40,6 +42,7 @@ use crate::context::NodeContext;
 use crate::listeners::advertise::{Advertised, DefaultHost};
 
 pub(crate) use checkpoint::{MetadataCheckpoints, forget_if_emptied};
+pub(crate) use migration::await_majority;
 pub use rebuild::{RebuildOptions, Rebuilt, rebuild_metadata};
 pub(crate) use rebuild::{check_has_metadata, with_rebuild_remedy};
 pub use recover::recover_quorum;

@@ -1,5 +1,6 @@
 //! The three ways in which a node joins the quorum: as a standalone controller, as a controller that others reach, and as a broker only.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use ottla_base::Incarnation;
@@ -34,6 +35,7 @@ impl Quorum {
         directories: &LogDirectories,
         security: &Security,
         incarnation: Incarnation,
+        versions: RangeInclusive<i16>,
     ) -> anyhow::Result<Quorum> {
         let NodeContext { settings, environment, scope, .. } = context;
         let mut options = config::options(settings, &context.live_settings.layers(), directories.metadata())?;
@@ -56,7 +58,7 @@ impl Quorum {
             }
             sockets => sockets?,
         };
-        let identity = config::identity(settings, incarnation, directories, stored_position);
+        let identity = config::identity(settings, incarnation, versions, directories, stored_position);
         let (on_registered, registered) = oneshot::channel();
         let restored_at = is_declared_restore(directories.metadata())?.then(|| environment.clock.wall());
         let start_counter =

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, memory};
 use ottla_metadata::{Image, RaiseStartCounter};
 use ottla_net::{Acceptor, RequestMemory};
-use ottla_peer::{PeerService, keep_registered};
+use ottla_peer::{LocalNode, PeerService, keep_registered};
 use ottla_security::acl::Authorizer;
 use ottla_security::sasl;
 use ottla_settings::BrokerSettings;
@@ -39,11 +39,7 @@ impl Quorum {
         } else {
             self.wait_until_joinable().await;
         }
-        let service = sasl.guard(Arc::new(PeerService::new(node.clone(), authorizer)), self.images());
-        let memory = RequestMemory::new(memory::scaled(MESSAGE_MEMORY));
-        let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
-        sockets.into_iter().for_each(|socket| socket.serve(&acceptor, &context.scope));
-        acceptor.log_refusals().await;
+        accept_peers(&context, node, self.images(), sockets, authorizer, &sasl).log_refusals().await;
     }
 
     /// Logs when a majority of the voters is unreachable.
@@ -62,7 +58,7 @@ impl Quorum {
     ) {
         let Some(Peers { connections, node }) = &self.peers else { return };
         self.wait_until_joinable().await;
-        // Below metadata level 4, each entry that a rolled back quorum writes helps to hide the rollback.
+        // A quorum that has been rolled back must not write.
         if self.is_sole_voter && self.reach_stored_position().await.is_err() {
             return;
         }
@@ -108,4 +104,20 @@ impl Quorum {
             let _ = self.images().wait_for(is_joinable).await;
         }
     }
+}
+
+/// Lets other nodes call `node` at `sockets`, with the logins in `images`.
+pub(super) fn accept_peers(
+    context: &NodeContext,
+    node: &LocalNode,
+    images: watch::Receiver<Arc<Image>>,
+    sockets: Vec<BoundSocket>,
+    authorizer: Authorizer,
+    sasl: &sasl::Server,
+) -> Acceptor {
+    let service = sasl.guard(Arc::new(PeerService::new(node.clone(), authorizer)), images);
+    let memory = RequestMemory::new(memory::scaled(MESSAGE_MEMORY));
+    let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
+    sockets.into_iter().for_each(|socket| socket.serve(&acceptor, &context.scope));
+    acceptor
 }

@@ -34,7 +34,7 @@ impl Roles {
         if partition.leader.is_some() && !is_counted_on {
             replica.discard_damaged(partition.leader_epoch);
         }
-        // Below level 4, the metadata forgets such an election with the next change of the ISR.
+        // An election from before the migration has left no epoch.
         let is_unclean = assignment.is_recovering && partition.leader.is_some();
         if let Some(epoch) = is_unclean.then_some(partition.leader_epoch).or(partition.unclean_epoch) {
             replica.on_unclean_election(epoch);
@@ -46,7 +46,7 @@ impl Roles {
         set_markers(replica, topic);
         replica.set_recorded_start(topic.log_starts.get(&replica.topic_partition().partition).copied());
         replica.apply_role(&assignment, self.clock.now());
-        // Below level 4, only the recovery state tells a returning follower of the election.
+        // Without the epoch, only the recovery state tells a returning follower of the election.
         if has_recovered && partition.unclean_epoch == Some(partition.leader_epoch) {
             replica.on_recovered();
         }

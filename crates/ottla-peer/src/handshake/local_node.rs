@@ -14,7 +14,7 @@ use tokio::sync::{Notify, watch};
 
 use super::location::Location;
 use super::rollback::Witnesses;
-use crate::messages::{BatchesRequest, PartitionProgress};
+use crate::messages::{BatchesRequest, OWN_VERSION, PartitionProgress, VERSIONS};
 use crate::replication::progress::Leading;
 use crate::{HandshakeParty, Identity, KnownNode, KnownStart, Lineage};
 
@@ -164,6 +164,11 @@ impl LocalNode {
         self.shared.controller.as_ref()
     }
 
+    /// True for a controller that has not opened its metadata log yet, and only introduces itself.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.identity().controller.is_some() && self.controller().is_none()
+    }
+
     /// This node's controller, if `node_id` is this node and it has one.
     pub(crate) fn controller_of(&self, node_id: BrokerId) -> Option<&Handle> {
         self.controller().filter(|_| node_id == self.identity().node_id)
@@ -197,6 +202,10 @@ impl LocalNode {
         identity.cluster_id = image.cluster_id.or(identity.cluster_id);
         identity.is_new &= image.cluster_id.is_none();
         identity.position = self.position(&image);
+        if image.cluster_id.is_some() && !image.needs_migration() {
+            // Releases before the previous one speak its version too, so only the registration tells them from it.
+            identity.versions = if other.is_some_and(|id| image.is_outdated_node(id)) { OWN_VERSION } else { VERSIONS };
+        }
         if let Some(record) = &image.generation {
             identity.generation = Some(Lineage { generation: record.generation, earlier: record.earlier.clone() });
         }

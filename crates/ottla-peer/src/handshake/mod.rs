@@ -299,7 +299,7 @@ impl Pair<'_> {
     }
 }
 
-/// The reason that both nodes get if they have one id. Older versions give the same.
+/// The reason that both nodes get if they have one id.
 pub(crate) fn duplicate_node_id(node_id: BrokerId) -> String {
     format!("two nodes have node.id={node_id}: give one of them another id")
 }

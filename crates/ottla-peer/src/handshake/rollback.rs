@@ -24,7 +24,7 @@ const WITNESSES_MAX: usize = 1000;
 /// The nodes that have shown this controller a rollback.
 #[derive(Debug, Default)]
 pub(crate) struct Witnesses {
-    /// Below metadata level 4, a position may no longer show the rollback once the controller is far beyond it.
+    /// A position that has no term yet may no longer show the rollback once the controller is beyond it.
     known: Mutex<BTreeMap<BrokerId, (Incarnation, HistoryPosition)>>,
     has_paused_deletion: AtomicBool,
 }
@@ -34,7 +34,7 @@ pub(crate) struct Witnesses {
 pub(crate) struct Caller {
     pub(crate) node_id: BrokerId,
     pub(crate) incarnation: Incarnation,
-    /// `None` for a new node, and for one of an older version.
+    /// `None` for a new node.
     pub(crate) position: Option<HistoryPosition>,
 }
 

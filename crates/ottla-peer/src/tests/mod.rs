@@ -4,6 +4,7 @@ mod authorization;
 mod feed;
 mod heartbeats;
 mod membership;
+mod migration;
 mod moves;
 mod quorum;
 mod released;

@@ -9,7 +9,7 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
 use ottla_base::testing::{HandClock, InlineWorkers};
 use ottla_base::{Offset, Principal, SeededEntropy, Timestamp};
-use ottla_metadata::{DelegationToken, FOUNDING_FEATURE, Image, Record, ScramMechanism};
+use ottla_metadata::{DelegationToken, Image, Record, ScramMechanism};
 use ottla_metadata::{RemoveDelegationTokenRecord, UserScramCredentialRecord};
 use ottla_net::transport::{SimNetwork, SimOptions, Stream, Transport};
 use ottla_net::{Acceptor, Client, ConnectionInfo, Frame, RequestMemory, Service, ServiceOutcome, TaskScope, timer};
@@ -70,8 +70,7 @@ impl World {
             Seams { clock: clock.clone(), entropy, workers: Arc::new(InlineWorkers), transport: Arc::new(transport) };
         let server = Server::new(&loaded.broker, &loaded.layers, seams.clone(), Audit::default());
         server.check("SASL_PLAINTEXT")?;
-        let features = Arc::new([(FOUNDING_FEATURE.to_owned(), 3)].into());
-        let images = watch::Sender::new(Arc::new(Image { features, ..Image::empty() }));
+        let images = watch::Sender::new(Arc::new(Image::empty()));
         let pre_auth = Some(ottla_net::PreAuthLimits::BEFORE_AUTHENTICATION);
         let (service, limits) =
             (server.guard(Arc::new(WhoAmI), images.subscribe()), ottla_net::Limits { pre_auth, ..Default::default() });

@@ -12,8 +12,7 @@ use ottla_broker::transactions::markers::deliver;
 use ottla_broker::{StreamClient, queues, wire};
 use ottla_metadata::{
     AlterMirror, AlterMirroredTopics, CopyEnd, CopyEvent, CopyReport, CreateMirror, Ending, MIRROR_FEATURE,
-    MirrorChange, MirrorSpec, NewMirroredTopic, NewTopic, QUEUE_FEATURE, ReportCopies, Topic, TopicsChange,
-    UpdateFeatures,
+    MirrorChange, MirrorSpec, NewMirroredTopic, NewTopic, ReportCopies, Topic, TopicsChange, UpdateFeatures,
 };
 use ottla_net::timer;
 use ottla_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -54,7 +53,7 @@ impl Story {
         let broker = TestBroker::start(&[]).await;
         broker.follow_metadata();
         broker.upgrade().await;
-        let levels = [(MIRROR_FEATURE.to_owned(), 2), (QUEUE_FEATURE.to_owned(), 3)].into();
+        let levels = [(MIRROR_FEATURE.to_owned(), 2)].into();
         broker.decide(UpdateFeatures { levels, validate_only: false }).await.unwrap();
         let state = broker.lead_topic(QUEUE_STATE, &[BrokerId(1)]).await;
         broker.coordinators().lead(&state.partition, LeaderEpoch(0));

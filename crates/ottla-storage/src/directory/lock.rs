@@ -68,6 +68,11 @@ impl LockedDirectory {
         Ok(LockedDirectory { disk, path, node_id, ballast_bytes, properties, lock })
     }
 
+    /// True if the directory at `path` belongs to a cluster. Writes nothing.
+    pub fn has_cluster(disk: &dyn Disk, path: &Path) -> bool {
+        matches!(read_meta_properties(disk, path), Ok(Some(_)))
+    }
+
     /// The directory's path.
     pub fn path(&self) -> &Path {
         &self.path

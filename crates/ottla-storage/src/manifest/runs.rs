@@ -28,10 +28,6 @@ impl Runs {
         let next = self.0.iter().position(|(_, run)| *run == incarnation).map_or(0, |at| at + 1);
         self.0.get(next).is_none_or(|(first_of_next, _)| start_counter < *first_of_next)
     }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = &(u64, Incarnation)> {
-        self.0.iter()
-    }
 }
 
 impl FromIterator<(u64, Incarnation)> for Runs {

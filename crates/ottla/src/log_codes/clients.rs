@@ -62,12 +62,6 @@ pub(super) const CODES: &[Explanation] = &[
         page: Some("operating/security.md"),
     },
     Explanation {
-        code: "initial-users-ignored",
-        meaning: "The cluster's metadata version is too old for `sasl.scram.initial.users`.",
-        remedy: "Run `ottla cluster upgrade`, and then restart this node.",
-        page: None,
-    },
-    Explanation {
         code: "jwks-fetch-failed",
         meaning: "The node could not fetch the identity provider's keys, and retries. Meanwhile it accepts only tokens \
                   that are signed with the keys that it has.",

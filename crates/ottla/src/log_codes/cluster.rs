@@ -57,6 +57,14 @@ pub(super) const CODES: &[Explanation] = &[
         page: None,
     },
     Explanation {
+        code: "full-stop-required",
+        meaning: "The cluster has run a release before 0.6, or 0.6 without its `ottla cluster upgrade`, so it cannot be \
+                  upgraded node by node. This node has changed none of its data, and waits for a majority of the voters.",
+        remedy: "Stop all nodes, and start them all with this release. There is no way back from that. Or start this \
+                 node with its former release again.",
+        page: Some("operating/upgrades.md#older-data"),
+    },
+    Explanation {
         code: "upgrade-required",
         meaning: "Other nodes cannot join, because the cluster is still a single node.",
         remedy: "Run `ottla cluster upgrade`, which cannot be undone, and then `ottla quorum add ID` for each new \

@@ -45,13 +45,6 @@ pub(super) const CODES: &[Explanation] = &[
         page: Some("operating/deletion.md#defaults-that-differ"),
     },
     Explanation {
-        code: "defaults-not-stored",
-        meaning: "The broker could not write or read its file `retention_defaults`. Until `ottla cluster upgrade`, it \
-                  needs that file to notice that a retention setting was removed.",
-        remedy: "Check that the retention settings are complete, and fix the cause in `error`.",
-        page: Some("operating/deletion.md#defaults-that-differ"),
-    },
-    Explanation {
         code: "deletion-paused",
         meaning: "Deletion is paused, as after a restore, so disks grow.",
         remedy: "Check what would be deleted with `ottla cluster resume-deletion --dry-run`. Correct outdated topic \

@@ -100,7 +100,6 @@ impl Import {
         }
 
         if topics.iter().any(|topic| topic.source.is_tiered()) {
-            image.check_tiering_level()?;
             let is_drill = matches!(restore.scope, RestoreScope::Cluster { is_drill: true, .. });
             let is_detached = is_drill || self.foreign_root.is_some();
             records.extend(is_detached.then(|| cluster_setting(RECOVERED_POINT, restore.root.number)));

@@ -18,8 +18,8 @@ use super::recovery::cluster_setting;
 use super::{Context, Decide, Decision};
 use crate::backup::RECOVERED_TAKEOVER;
 use crate::{
-    BACKUP_FEATURE, Backup, ConfigRecord, ConfigResource, Image, PendingTakeover, Record, RemoveTopicRecord, Restore,
-    RestoreBroker, RestoreScope, RootId, Topic,
+    Backup, ConfigRecord, ConfigResource, Image, PendingTakeover, Record, RemoveTopicRecord, Restore, RestoreBroker,
+    RestoreScope, RootId, Topic,
 };
 
 /// The most announced roots and finished restores that are remembered.
@@ -77,7 +77,7 @@ impl Decide for AlterBackup {
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         let image = context.image;
         let (mut backup, mut records) = (Backup::clone(&image.backup), Vec::new());
-        if let Err(message) = image.check_backup_level().and_then(|()| self.apply(context, &mut backup, &mut records)) {
+        if let Err(message) = self.apply(context, &mut backup, &mut records) {
             return Decision::unchanged(Err(message));
         }
         if backup != *image.backup {
@@ -107,7 +107,6 @@ impl AlterBackup {
                 return Err("another broker has written a restore point meanwhile".to_owned());
             }
             AlterBackup::MoveLogStarts(moves) => {
-                context.image.check_tiering_level()?;
                 records.extend(moves.iter().filter_map(|it| it.record(context.image)));
             }
             AlterBackup::SetDetached(false) if backup.is_restoring_cluster() => {
@@ -205,14 +204,6 @@ fn remember<T: PartialEq>(last: &mut Vec<T>, item: T) {
 }
 
 impl Image {
-    /// Checks that all nodes know the backup. Errors: a message for the operator.
-    pub fn check_backup_level(&self) -> Result<(), String> {
-        if self.feature_level(BACKUP_FEATURE) < 1 || self.record_level() < 4 {
-            return Err("the backup needs a newer feature level: run `ottla cluster upgrade`".to_owned());
-        }
-        Ok(())
-    }
-
     /// True while the clients of a new cluster wait for its restore, which may not have begun yet.
     pub fn awaits_restore(&self) -> bool {
         self.cluster_setting(RESTORE_AWAITED) == Some("true") && self.backup.restored.is_empty()

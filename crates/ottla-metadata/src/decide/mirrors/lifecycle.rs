@@ -8,9 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{MirrorError, decision, find, partition_record, topic_record};
 use crate::{
-    Context, CopyFailure, Decide, Decision, Ending, Image, MIRROR_FEATURE, Mirror, MirrorSpec, MirrorState,
-    MirroredPartition, PartitionChangeRecord, Record, RemoveMirrorRecord, RemoveTopicRecord, Topic, TopicMirror,
-    TopicState,
+    Context, CopyFailure, Decide, Decision, Ending, Image, Mirror, MirrorSpec, MirrorState, MirroredPartition,
+    PartitionChangeRecord, Record, RemoveMirrorRecord, RemoveTopicRecord, Topic, TopicMirror, TopicState,
 };
 
 /// The most mirrors of a cluster.
@@ -73,9 +72,6 @@ pub enum MirrorChange {
 impl CreateMirror {
     /// Returns true if the mirror exists already. Errors: the request would be rejected.
     pub fn check(&self, image: &Image) -> Result<bool, MirrorError> {
-        if image.feature_level(MIRROR_FEATURE) < 1 || image.record_level() < 3 {
-            return Err(MirrorError::UpgradeRequired);
-        }
         if let Some(existing) = image.mirrors.get(&self.name) {
             let is_same = existing.spec == self.spec && existing.source_cluster_id == self.source_cluster_id;
             return match existing.state.is_open() {

@@ -25,9 +25,6 @@ use crate::{
 /// The reason why the controller rejects a request about a mirror.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum MirrorError {
-    /// The cluster may have nodes that know no mirrors.
-    #[error("mirrors are disabled until `ottla cluster upgrade` is run, because older nodes cannot read their records")]
-    UpgradeRequired,
     /// The name or a choice is not valid.
     #[error("{0}")]
     Invalid(String),

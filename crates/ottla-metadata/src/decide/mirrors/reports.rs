@@ -40,9 +40,9 @@ pub enum CopyEvent {
     Began(CopyStart, Timestamp),
     /// Records of a newer epoch are about to be appended.
     SawEpoch(SourceEpoch),
-    /// A producer reset at this offset is about to be appended. Version 0.4 does not know this event.
+    /// A producer reset at this offset is about to be appended.
     SawReset(Offset),
-    /// Records are about to be appended at this [seam](MirroredPartition::seam). Version 0.4 does not know this event.
+    /// Records are about to be appended at this [seam](MirroredPartition::seam).
     SawSeam(Offset),
     /// Below this offset, the copy has all records that the source had at this time.
     Synced(Timestamp, Offset),
@@ -84,22 +84,20 @@ impl CopyReport {
             _ if !is_copying => return None,
             CopyEvent::Began(start, time) if may_begin(&state, *start, copy.topic.keep_ms.is_some()) => {
                 state = MirroredPartition { start: Some(*start), synced_at: Some(*time), ..Default::default() };
-                state.has_empty_resets = !image.may_have_version_0_4();
+                state.has_empty_resets = true;
             }
             CopyEvent::Failed(failure) => state.failure = Some(*failure),
             _ if state.start.is_none() => return None,
             CopyEvent::SawEpoch(seen) if state.source_epoch.is_none_or(|known| known.epoch < seen.epoch) => {
                 state.source_epoch = Some(*seen);
             }
-            CopyEvent::SawReset(offset) if state.is_new_reset(*offset) && !image.may_have_version_0_4() => {
+            CopyEvent::SawReset(offset) if state.is_new_reset(*offset) => {
                 if state.copied_resets.len() == MirroredPartition::COPIED_RESETS_MAX {
                     state.copied_resets.remove(0);
                 }
                 state.copied_resets.push(*offset);
             }
-            CopyEvent::SawSeam(offset) if state.seam < Some(*offset) && !image.may_have_version_0_4() => {
-                state.seam = Some(*offset)
-            }
+            CopyEvent::SawSeam(offset) if state.seam < Some(*offset) => state.seam = Some(*offset),
             CopyEvent::Synced(time, end) if state.synced_end.is_none() || state.synced_at < Some(*time) => {
                 (state.synced_at, state.synced_end) = (Some(*time), Some(*end));
             }

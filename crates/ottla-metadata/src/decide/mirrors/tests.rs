@@ -6,7 +6,7 @@ use super::*;
 use crate::testing::{Cluster, name, new_topic};
 use crate::{
     CopyEnd, CopyFailure, CopyStart, CreatePartitions, Ending, Error, MirrorSpec, MirrorState, NewPartitions,
-    SourceEpoch, Topic, UpdateFeatures,
+    SourceEpoch, Topic,
 };
 
 const START: CopyStart = CopyStart { offset: Offset(11), base_offset: Offset(10) };
@@ -22,8 +22,6 @@ fn mirroring() -> Cluster {
 
 fn mirroring_with(creation: CreateMirror) -> Cluster {
     let mut cluster = Cluster::of(3);
-    let levels = [(crate::MIRROR_FEATURE.to_owned(), 1)].into();
-    cluster.submit(&UpdateFeatures { levels, validate_only: false }).unwrap();
     cluster.submit(&creation).unwrap();
     assert_eq!(cluster.add_mirrored(&["a", "b"]), Ok(vec![Ok(()); 2]));
     cluster
@@ -90,11 +88,6 @@ fn cluster_does_not_mirror_itself() {
     let source_cluster_id = cluster.image.cluster_id.unwrap().to_string();
     let created = cluster.submit(&CreateMirror { name: "own".into(), source_cluster_id, ..creation() });
     assert!(matches!(created, Err(MirrorError::Invalid(_))));
-}
-
-#[test]
-fn cluster_with_older_nodes_has_no_mirrors() {
-    assert_eq!(Cluster::founded_at(2).submit(&creation()), Err(MirrorError::UpgradeRequired));
 }
 
 #[test]

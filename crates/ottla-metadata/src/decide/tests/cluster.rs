@@ -74,7 +74,7 @@ fn single_node_becomes_a_cluster_once() {
     cluster.submit(&cluster.registration(1, 1, true)).expect("there may be several now");
     let generation = cluster.image.generation.clone();
     assert!(generation.is_some());
-    raise(&mut cluster, METADATA_FEATURE, 2).expect("it is the level already");
+    raise(&mut cluster, METADATA_FEATURE, 4).expect("it has got the level of its records");
     assert_eq!(cluster.image.generation, generation);
     cluster.defaults = Defaults::default();
     assert_eq!(
@@ -86,7 +86,7 @@ fn single_node_becomes_a_cluster_once() {
     assert_eq!(protocol(&cluster), Some(SecurityProtocol::Plaintext));
     assert_eq!(cluster.through_snapshot(), cluster.image);
 
-    let back = Error::LevelGoesBack { feature: METADATA_FEATURE.to_owned(), level: 1, current: 2 };
+    let back = Error::LevelGoesBack { feature: METADATA_FEATURE.to_owned(), level: 1, current: 4 };
     assert_eq!(raise(&mut cluster, METADATA_FEATURE, 1), Err(back));
     let unknown = Error::UnknownLevel { feature: METADATA_FEATURE.to_owned(), level: 99 };
     assert_eq!(raise(&mut cluster, METADATA_FEATURE, 99), Err(unknown));

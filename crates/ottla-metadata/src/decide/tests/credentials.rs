@@ -75,14 +75,6 @@ fn an_initial_user_replaces_no_password() {
 }
 
 #[test]
-fn a_cluster_of_an_older_version_needs_an_upgrade() {
-    let (mut cluster, error) = (Cluster::founded_at(2), Error::UpgradeRequired { level: 2, required: 3 });
-    assert_eq!(cluster.submit(&alter(Sha256, Some(1))), [Err(error.clone())]);
-    assert_eq!(cluster.submit(&initial(1)), Err(error.clone()));
-    assert_eq!(cluster.submit(&create("a", "alice", 0)), Err(error));
-}
-
-#[test]
 fn owner_and_renewers_renew_a_token_within_its_lifetime() {
     let mut cluster = Cluster::of(1);
     assert_eq!(cluster.submit(&create("a", "alice", 0)), Ok(()));

@@ -264,12 +264,11 @@ proptest! {
     fn every_history_keeps_the_invariants_and_replays_to_the_same_image(
         steps in prop::collection::vec(step(BROKERS), 1..80),
     ) {
-        check_replay(&History::of(2, &steps).cluster);
+        check_replay(&History::of(4, &steps).cluster);
     }
 
-    // An image refuses records above its level.
     #[test]
-    fn sole_node_at_level_1_needs_no_newer_record(steps in prop::collection::vec(step(1), 1..80)) {
+    fn the_history_of_a_single_node_replays(steps in prop::collection::vec(step(1), 1..80)) {
         check_replay(&History::of(1, &steps).cluster);
     }
 
@@ -278,7 +277,7 @@ proptest! {
         steps in prop::collection::vec(step(BROKERS), 1..40),
         more in prop::collection::vec(step(BROKERS), 1..20),
     ) {
-        let mut history = History::of(2, &steps);
+        let mut history = History::of(4, &steps);
         let older = history.cluster.image.clone();
         more.iter().for_each(|step| history.run(step));
         let newer = &history.cluster.image;

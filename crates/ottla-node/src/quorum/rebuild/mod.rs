@@ -149,7 +149,7 @@ fn rebuild(
         let denies_all =
             !settings.authorization.has_authorizer() || settings.authorization.allow_everyone_if_no_acl_found;
         rebuilt = Rebuilt { denies_all, missing_partitions, dropped_topics, ..rebuilt };
-        let bootstrap = Bootstrap { cluster_id: Some(cluster_id), ..Bootstrap::of_one() };
+        let bootstrap = Bootstrap { cluster_id: Some(cluster_id), ..Bootstrap::default() };
         let node_id = options.node_id;
         Rebuild {
             node_id,
@@ -189,7 +189,7 @@ fn check_owner(remains: &Remains, cluster_id: Option<&str>, node_id: BrokerId) -
          {META_PROPERTIES_FILE} if the id in that file is wrong"
     );
     let mut nodes = image.brokers.iter().map(|broker| broker.broker_id).chain(image.controllers.keys().copied());
-    ensure!(remains.members <= 1 && nodes.all(|id| id == node_id), NOT_SINGLE);
+    ensure!(remains.members() <= 1 && nodes.all(|id| id == node_id), NOT_SINGLE);
     Ok(cluster_id)
 }
 

@@ -127,6 +127,22 @@ pub async fn join_quorum(
     }
 }
 
+/// The nodes among `voters` that pass a handshake now, at a `configured` address or at the one in the metadata. This node is one.
+pub async fn meet_voters(
+    connections: &Connections,
+    node: &LocalNode,
+    configured: &[ConfiguredVoter],
+    voters: &BTreeSet<BrokerId>,
+) -> BTreeSet<BrokerId> {
+    let registered = |id: &BrokerId| Some(ConfiguredVoter { node_id: Some(*id), endpoint: connections.address(*id)? });
+    let mut addresses = configured.to_vec();
+    addresses.extend(voters.iter().filter_map(registered).filter(|voter| !configured.contains(voter)));
+
+    let answers = join_all(addresses.iter().map(|voter| ask(connections, node, voter))).await;
+    let met = answers.into_iter().flatten().filter_map(|(_, answer)| Some(answer.ok()?.node_id));
+    met.chain([node.identity().node_id]).filter(|id| voters.contains(id)).collect()
+}
+
 /// The `voters` that go on from metadata that `node` has an older state of: the quorum was recovered without it.
 async fn recovered_without<'a>(
     node: &LocalNode,

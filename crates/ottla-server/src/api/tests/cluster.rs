@@ -265,9 +265,9 @@ fn clients_see_the_levels_of_features_and_can_raise_them() {
         assert_eq!(update(2, METADATA_FEATURE, 2, 2).await, refused, "that is no downgrade");
         assert_eq!(update(2, METADATA_FEATURE, 2, 9).await, refused, "there is no such type");
         assert_eq!(update(2, METADATA_FEATURE, 2, 1).await, (ErrorCode::None, 0));
-        assert_eq!(finalized(4).await, level(2));
+        assert_eq!(finalized(4).await, level(4), "it gets the level of its records");
         assert_eq!(update(2, METADATA_FEATURE, 1, 3).await, refused, "there is no way back");
-        assert_eq!(update(0, METADATA_FEATURE, 2, 0).await, (ErrorCode::None, 1));
+        assert_eq!(update(0, METADATA_FEATURE, 4, 0).await, (ErrorCode::None, 1));
     });
 }
 

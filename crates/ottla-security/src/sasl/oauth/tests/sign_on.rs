@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ottla_base::{Offset, Principal};
-use ottla_metadata::{Acl, AclOperation, AclPermission, AclResourceType, FOUNDING_FEATURE, Image, PatternType, Record};
+use ottla_metadata::{Acl, AclOperation, AclPermission, AclResourceType, Image, PatternType, Record};
 use ottla_metadata::{ScramMechanism, UserScramCredentialRecord};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -57,13 +57,7 @@ impl World {
             _ => (200, discovery.clone()),
         });
 
-        let features = Arc::new([(FOUNDING_FEATURE.to_owned(), 3)].into());
-        World {
-            provider,
-            issuer,
-            responses,
-            images: watch::Sender::new(Arc::new(Image { features, ..Image::empty() })),
-        }
+        World { provider, issuer, responses, images: watch::Sender::new(Arc::new(Image::empty())) }
     }
 
     /// The console of a node with `settings`. All nodes sign their tickets with the same secret.

@@ -85,28 +85,25 @@ impl<R> Outcome<R> {
 /// The function that runs the ordered part of one request. It must not block. The connection's next request sees its effects.
 pub(super) type HandleFn<R> = fn(&Arc<Broker>, Call<'_>, R) -> Outcome<<R as Request>::Response>;
 
-/// The handler of one API. A trait, so that decoding and encoding are compiled for each message but written once.
-pub(super) trait Handler {
-    /// The request that it handles.
-    type Request: Request;
-
+/// The request of a served API. A trait, so that decoding and encoding are compiled for each message but written once.
+pub(super) trait Handler: Request {
     /// The rights that the client needs.
-    const ACCESS: Access<Self::Request>;
+    const ACCESS: Access<Self>;
 
     /// The ordered part.
-    const HANDLE: HandleFn<Self::Request>;
+    const HANDLE: HandleFn<Self>;
 
     /// The error codes in a response. They are counted by API, and replaced where clients do not expect them. Empty for APIs that neither
     /// producers nor consumers depend on.
-    fn error_codes(_response: &mut <Self::Request as Request>::Response) -> impl Iterator<Item = &mut i16> {
+    fn error_codes(_response: &mut Self::Response) -> impl Iterator<Item = &mut i16> {
         std::iter::empty()
     }
 
     /// Tells the client the current leaders of partitions for which it has asked the wrong broker (KIP-951).
-    fn name_leaders(_response: &mut <Self::Request as Request>::Response, _version: i16, _leaders: CurrentLeaders) {}
+    fn name_leaders(_response: &mut Self::Response, _version: i16, _leaders: CurrentLeaders) {}
 
     /// Returns true if `request` is proven to come from another broker of the cluster, to which no quota of clients applies.
-    fn is_from_broker(_broker: &Broker, _request: &Self::Request) -> bool {
+    fn is_from_broker(_broker: &Broker, _request: &Self) -> bool {
         false
     }
 }
@@ -119,27 +116,27 @@ struct Exchange {
     arrived_at: Instant,
 }
 
-/// Serves the request whose body is `body` with the handler `H`.
-pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Bytes) -> ServiceOutcome {
+/// Serves the request whose body is `body`.
+pub(super) fn serve<R: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Bytes) -> ServiceOutcome {
     let (version, correlation_id) = (call.version, call.correlation_id);
     let (connection, arrived_at) = (call.connection, broker.clock().now());
     let request_bytes = body.len();
-    if H::ACCESS.refuses_unread(&call.rights, request_bytes) {
+    if R::ACCESS.refuses_unread(&call.rights, request_bytes) {
         return ServiceOutcome::Close;
     }
-    let request = match H::Request::decode(version, body) {
+    let request = match R::decode(version, body) {
         Ok(request) => request,
         Err(error) => {
             let reason = format_args!("malformed request: {error}");
-            call.connection.refuse(("body", H::Request::KEY.name()), reason, call.client_id.as_deref());
+            call.connection.refuse(("body", R::KEY.name()), reason, call.client_id.as_deref());
             return ServiceOutcome::Close;
         }
     };
-    let is_exempt = || H::is_from_broker(broker, &request);
-    let meter = Meter::new(&broker.quotas, H::Request::KEY, &call, is_exempt);
+    let is_exempt = || R::is_from_broker(broker, &request);
+    let meter = Meter::new(&broker.quotas, R::KEY, &call, is_exempt);
     let outcome = match admit_connection(&broker.quotas, connection, is_exempt) {
-        Ok(None) => handle::<H>(broker, call, request),
-        Ok(Some(turn)) => handle_at(turn, handle::<H>, broker, call, request),
+        Ok(None) => handle::<R>(broker, call, request),
+        Ok(Some(turn)) => handle_at(turn, handle::<R>, broker, call, request),
         Err(limit) => {
             let reason = format_args!("the connection rate exceeds {limit}");
             connection.refuse((limit, ""), reason, call.client_id.as_deref());
@@ -147,24 +144,24 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
         }
     };
     meter.on_request(&connection.session, request_bytes, || broker.clock().now() - arrived_at);
-    respond::<H>(broker, connection, outcome, Exchange { version, correlation_id, meter, arrived_at })
+    respond::<R>(broker, connection, outcome, Exchange { version, correlation_id, meter, arrived_at })
 }
 
 /// Encodes the response of `outcome`, now or later, and tells the connection what it may handle meanwhile.
-fn respond<H: Handler>(
+fn respond<R: Handler>(
     broker: &Arc<Broker>,
     connection: &ConnectionInfo,
-    outcome: Outcome<<H::Request as Request>::Response>,
+    outcome: Outcome<R::Response>,
     exchange: Exchange,
 ) -> ServiceOutcome {
     let arrived_at = exchange.arrived_at;
     let record_time = move |broker: &Broker, connection: ConnectionId| {
-        broker.request_metrics.times.record(H::Request::KEY, connection, broker.clock().now() - arrived_at);
+        broker.request_metrics.times.record(R::KEY, connection, broker.clock().now() - arrived_at);
     };
     let finish = |outcome, exchange: Exchange| {
         let (broker, connection) = (broker.clone(), connection.clone());
         async move {
-            let mut reply = pin!(reply::<H>(&broker, &connection, outcome, &exchange));
+            let mut reply = pin!(reply::<R>(&broker, &connection, outcome, &exchange));
             let reply = poll_fn(|context| exchange.meter.timed(broker.clock(), || reply.as_mut().poll(context))).await;
             record_time(&broker, connection.id);
             reply
@@ -172,7 +169,7 @@ fn respond<H: Handler>(
     };
     match outcome {
         Outcome::Done(response) => {
-            match exchange.meter.timed(broker.clock(), || encode::<H>(broker, connection, response, &exchange)) {
+            match exchange.meter.timed(broker.clock(), || encode::<R>(broker, connection, response, &exchange)) {
                 Reply::Send(reply) => {
                     record_time(broker, connection.id);
                     ServiceOutcome::Done(reply)
@@ -181,16 +178,16 @@ fn respond<H: Handler>(
             }
         }
         outcome @ Outcome::Later(_) => {
-            let pipelined = pipelined_behind(H::Request::KEY, &connection.session);
+            let pipelined = pipelined_behind(R::KEY, &connection.session);
             ServiceOutcome::LaterInOrder(Box::pin(finish(outcome, exchange)), pipelined)
         }
-        Outcome::Unfinished(mut rest) if matches!(H::Request::KEY, ApiKey::Produce) => {
+        Outcome::Unfinished(mut rest) if matches!(R::KEY, ApiKey::Produce) => {
             let broker = broker.clone();
             let connection = connection.clone();
             ServiceOutcome::Unfinished(Box::pin(async move {
                 let rest = poll_fn(|context| exchange.meter.timed(broker.clock(), || rest.as_mut().poll(context)));
                 let outcome = rest.await;
-                respond::<H>(&broker, &connection, outcome, exchange)
+                respond::<R>(&broker, &connection, outcome, exchange)
             }))
         }
         outcome @ (Outcome::LaterAlone(_) | Outcome::Unfinished(_)) => {
@@ -205,14 +202,10 @@ fn respond<H: Handler>(
 }
 
 /// Runs the ordered part of a request, unless the client lacks the right to all of it.
-fn handle<H: Handler>(
-    broker: &Arc<Broker>,
-    call: Call<'_>,
-    request: H::Request,
-) -> Outcome<<H::Request as Request>::Response> {
-    match H::ACCESS.refusal(&call.rights, &request, call.version) {
+fn handle<R: Handler>(broker: &Arc<Broker>, call: Call<'_>, request: R) -> Outcome<R::Response> {
+    match R::ACCESS.refusal(&call.rights, &request, call.version) {
         Some(response) => Outcome::Done(response),
-        None => (H::HANDLE)(broker, call, request),
+        None => (R::HANDLE)(broker, call, request),
     }
 }
 
@@ -232,10 +225,10 @@ fn handle_at<R: Request>(
     }))
 }
 
-async fn reply<H: Handler>(
+async fn reply<R: Handler>(
     broker: &Broker,
     connection: &ConnectionInfo,
-    mut outcome: Outcome<<H::Request as Request>::Response>,
+    mut outcome: Outcome<R::Response>,
     exchange: &Exchange,
 ) -> Reply {
     let response = loop {
@@ -247,26 +240,26 @@ async fn reply<H: Handler>(
             Outcome::Close => return Reply::Close,
         }
     };
-    encode::<H>(broker, connection, response, exchange)
+    encode::<R>(broker, connection, response, exchange)
 }
 
-fn encode<H: Handler>(
+fn encode<R: Handler>(
     broker: &Broker,
     connection: &ConnectionInfo,
-    mut response: <H::Request as Request>::Response,
+    mut response: R::Response,
     exchange: &Exchange,
 ) -> Reply {
-    let api = H::Request::KEY;
+    let api = R::KEY;
     let Exchange { version, correlation_id, ref meter, .. } = *exchange;
     let mut asked_wrong_broker = false;
-    for code in H::error_codes(&mut response).filter(|code| **code != ErrorCode::None.code()) {
+    for code in R::error_codes(&mut response).filter(|code| **code != ErrorCode::None.code()) {
         *code = expected_code(api, version, *code);
         asked_wrong_broker |= current_leaders::is_due(*code);
     }
     if asked_wrong_broker {
-        H::name_leaders(&mut response, version, CurrentLeaders::new(broker, connection));
+        R::name_leaders(&mut response, version, CurrentLeaders::new(broker, connection));
     }
-    broker.request_metrics.errors.record(api, H::error_codes(&mut response).map(|code| *code));
+    broker.request_metrics.errors.record(api, R::error_codes(&mut response).map(|code| *code));
     let encoded = response.encode(version, correlation_id).and_then(|encoded| {
         // The pause depends on the size of the response, so the response to a client that must pause is encoded twice.
         meter.on_response(&connection.session, encoded.size_in_bytes());

@@ -16,13 +16,9 @@ use super::quorum_change::{change_quorum, named_directory};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct AddRaftVoter;
-
-impl Handler for AddRaftVoter {
-    type Request = AddRaftVoterRequest;
-
-    const ACCESS: Access<AddRaftVoterRequest> = Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
-    const HANDLE: HandleFn<AddRaftVoterRequest> = handle;
+impl Handler for AddRaftVoterRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: AddRaftVoterRequest) -> Outcome<AddRaftVoterResponse> {

@@ -26,13 +26,9 @@ use ottla_storage::RetiredReplica;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct AlterReplicaLogDirs;
-
-impl Handler for AlterReplicaLogDirs {
-    type Request = AlterReplicaLogDirsRequest;
-
-    const ACCESS: Access<AlterReplicaLogDirsRequest> = Access::Cluster(AclOperation::Alter, refusal);
-    const HANDLE: HandleFn<AlterReplicaLogDirsRequest> = handle;
+impl Handler for AlterReplicaLogDirsRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

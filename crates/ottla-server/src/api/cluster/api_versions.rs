@@ -24,13 +24,9 @@ use crate::api::table::{Api, TABLE};
 /// The first version that has features in its responses.
 const FEATURES_FROM: i16 = 4;
 
-pub(crate) struct ApiVersions;
-
-impl Handler for ApiVersions {
-    type Request = ApiVersionsRequest;
-
-    const ACCESS: Access<ApiVersionsRequest> = Access::Open;
-    const HANDLE: HandleFn<ApiVersionsRequest> = handle;
+impl Handler for ApiVersionsRequest {
+    const ACCESS: Access<Self> = Access::Open;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> Outcome<ApiVersionsResponse> {

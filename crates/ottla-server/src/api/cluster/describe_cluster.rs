@@ -26,13 +26,9 @@ const BROKERS: i8 = 1;
 /// Kafka's `EndpointType.CONTROLLER`.
 const CONTROLLERS: i8 = 2;
 
-pub(crate) struct DescribeCluster;
-
-impl Handler for DescribeCluster {
-    type Request = DescribeClusterRequest;
-
-    const ACCESS: Access<DescribeClusterRequest> = Access::Open;
-    const HANDLE: HandleFn<DescribeClusterRequest> = handle;
+impl Handler for DescribeClusterRequest {
+    const ACCESS: Access<Self> = Access::Open;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest) -> Outcome<DescribeClusterResponse> {

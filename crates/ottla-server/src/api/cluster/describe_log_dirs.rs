@@ -22,15 +22,11 @@ use ottla_storage::{DiskSpace, LogDirectory};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DescribeLogDirs;
-
-impl Handler for DescribeLogDirs {
-    type Request = DescribeLogDirsRequest;
-
-    const ACCESS: Access<DescribeLogDirsRequest> = Access::Cluster(AclOperation::Describe, |_, failure, _| {
+impl Handler for DescribeLogDirsRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Describe, |_, failure, _| {
         DescribeLogDirsResponse::default().with_error_code(failure.code.code())
     });
-    const HANDLE: HandleFn<DescribeLogDirsRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeLogDirsRequest) -> Outcome<DescribeLogDirsResponse> {

@@ -24,14 +24,9 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The first version that has directories and addresses.
 const DIRECTORIES_FROM: i16 = 2;
 
-pub(crate) struct DescribeQuorum;
-
-impl Handler for DescribeQuorum {
-    type Request = DescribeQuorumRequest;
-
-    const ACCESS: Access<DescribeQuorumRequest> =
-        Access::Cluster(AclOperation::Describe, |_, failure, _| refused(&failure));
-    const HANDLE: HandleFn<DescribeQuorumRequest> = handle;
+impl Handler for DescribeQuorumRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Describe, |_, failure, _| refused(&failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeQuorumRequest) -> Outcome<DescribeQuorumResponse> {

@@ -19,14 +19,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The time that the response may take. The request names none.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(crate) struct RemoveRaftVoter;
-
-impl Handler for RemoveRaftVoter {
-    type Request = RemoveRaftVoterRequest;
-
-    const ACCESS: Access<RemoveRaftVoterRequest> =
-        Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
-    const HANDLE: HandleFn<RemoveRaftVoterRequest> = handle;
+impl Handler for RemoveRaftVoterRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: RemoveRaftVoterRequest) -> Outcome<RemoveRaftVoterResponse> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ottla_base::BrokerId;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{AclOperation, UnregisterBroker as UnregisterBrokerDecision};
+use ottla_metadata::{AclOperation, UnregisterBroker};
 use ottla_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use crate::api::access::Access;
@@ -17,20 +17,15 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The time that the response may take. The request names none.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(crate) struct UnregisterBroker;
-
-impl Handler for UnregisterBroker {
-    type Request = UnregisterBrokerRequest;
-
-    const ACCESS: Access<UnregisterBrokerRequest> =
-        Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
-    const HANDLE: HandleFn<UnregisterBrokerRequest> = handle;
+impl Handler for UnregisterBrokerRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: UnregisterBrokerRequest) -> Outcome<UnregisterBrokerResponse> {
     let (broker, broker_id) = (broker.clone(), BrokerId(request.broker_id.0));
     Outcome::later(async move {
-        let decided = broker.controller.decide(UnregisterBrokerDecision { broker_id }, TIMEOUT).await;
+        let decided = broker.controller.decide(UnregisterBroker { broker_id }, TIMEOUT).await;
         match decided.and_then(|refused| Ok(refused?)) {
             Ok(lost) => UnregisterBrokerResponse::default().with_error_message(warning(lost).map(wire::text)),
             Err(failure) => refusal(failure),

@@ -20,14 +20,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The time that each call to the active controller may take. The request names none.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(crate) struct UnregisterController;
-
-impl Handler for UnregisterController {
-    type Request = UnregisterControllerRequest;
-
-    const ACCESS: Access<UnregisterControllerRequest> =
-        Access::Cluster(AclOperation::Alter, |_, failure, _| rejection(failure));
-    const HANDLE: HandleFn<UnregisterControllerRequest> = handle;
+impl Handler for UnregisterControllerRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, |_, failure, _| rejection(failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{AclOperation, Image, UpdateFeatures as UpdateFeaturesDecision, supported_features};
+use ottla_metadata::{AclOperation, Image, UpdateFeatures, supported_features};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::update_features_request::FeatureUpdateKey;
 use ottla_protocol::messages::update_features_response::UpdatableFeatureResult;
@@ -24,14 +24,10 @@ const UNSAFE_DOWNGRADE: i8 = 3;
 /// The last version whose responses have a result for each feature.
 const RESULTS_UNTIL: i16 = 1;
 
-pub(crate) struct UpdateFeatures;
-
-impl Handler for UpdateFeatures {
-    type Request = UpdateFeaturesRequest;
-
-    const ACCESS: Access<UpdateFeaturesRequest> =
+impl Handler for UpdateFeaturesRequest {
+    const ACCESS: Access<Self> =
         Access::Cluster(AclOperation::Alter, |request, failure, version| response(version, request, Err(failure)));
-    const HANDLE: HandleFn<UpdateFeaturesRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: UpdateFeaturesRequest) -> Outcome<UpdateFeaturesResponse> {
@@ -40,7 +36,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: UpdateFeaturesRequest) 
         let _memory = memory;
         let updated = match levels(&broker.image(), &request.feature_updates) {
             Ok(levels) => {
-                let decision = UpdateFeaturesDecision { levels, validate_only: request.validate_only };
+                let decision = UpdateFeatures { levels, validate_only: request.validate_only };
                 let decided = broker.controller.decide(decision, wire::millis(request.timeout_ms)).await;
                 decided.and_then(|refused| Ok(refused?))
             }

@@ -10,8 +10,7 @@ use ottla_broker::audit::settle;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{
-    AclOperation, AlterClientQuotas as AlterClientQuotasDecision, EntityName, QuotaAlteration, QuotaEntity, QuotaKind,
-    QuotaValue,
+    AclOperation, AlterClientQuotas, EntityName, QuotaAlteration, QuotaEntity, QuotaKind, QuotaValue,
 };
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -27,13 +26,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The longest name that version 0 of DescribeClientQuotas can tell.
 const NAME_BYTES_MAX: usize = i16::MAX as usize;
 
-pub(crate) struct AlterClientQuotas;
-
-impl Handler for AlterClientQuotas {
-    type Request = AlterClientQuotasRequest;
-
-    const ACCESS: Access<AlterClientQuotasRequest> = Access::Cluster(AclOperation::AlterConfigs, refusal);
-    const HANDLE: HandleFn<AlterClientQuotasRequest> = handle;
+impl Handler for AlterClientQuotasRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::AlterConfigs, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(
@@ -42,8 +37,7 @@ fn handle(
     request: AlterClientQuotasRequest,
 ) -> Outcome<AlterClientQuotasResponse> {
     let changes = read_changes(request.entries);
-    let decision =
-        AlterClientQuotasDecision { alterations: valid_changes(&changes), validate_only: request.validate_only };
+    let decision = AlterClientQuotas { alterations: valid_changes(&changes), validate_only: request.validate_only };
     let actor = Actor::of(call.connection);
     let meant = changes.iter().map(|it| it.change.as_ref().ok().filter(|_| !decision.validate_only));
     let attempts: Vec<_> = meant.map(|it| Some(broker.authorization.audit().attempt(&actor, audited(it?)))).collect();

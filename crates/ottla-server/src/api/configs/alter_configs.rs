@@ -14,13 +14,9 @@ use ottla_security::audit::Actor;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct AlterConfigs;
-
-impl Handler for AlterConfigs {
-    type Request = AlterConfigsRequest;
-
-    const ACCESS: Access<AlterConfigsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<AlterConfigsRequest> = handle;
+impl Handler for AlterConfigsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: AlterConfigsRequest) -> Outcome<AlterConfigsResponse> {

@@ -23,14 +23,9 @@ const MATCH_SPECIFIED: i8 = 2;
 /// The types of the parts that an entity must have, each with its name, or with `None` if any name or the default will do.
 type Filter<'a> = BTreeMap<&'a str, Option<EntityName>>;
 
-pub(crate) struct DescribeClientQuotas;
-
-impl Handler for DescribeClientQuotas {
-    type Request = DescribeClientQuotasRequest;
-
-    const ACCESS: Access<DescribeClientQuotasRequest> =
-        Access::Cluster(AclOperation::DescribeConfigs, |_, failure, _| refusal(failure));
-    const HANDLE: HandleFn<DescribeClientQuotasRequest> = handle;
+impl Handler for DescribeClientQuotasRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::DescribeConfigs, |_, failure, _| refusal(failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -33,13 +33,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The most groups and subscriptions in a request. Any name has settings there, so that a small request could cause a huge response.
 const FREE_NAMES_MAX: usize = 2000;
 
-pub(crate) struct DescribeConfigs;
-
-impl Handler for DescribeConfigs {
-    type Request = DescribeConfigsRequest;
-
-    const ACCESS: Access<DescribeConfigsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DescribeConfigsRequest> = handle;
+impl Handler for DescribeConfigsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 /// The optional fields of a setting in the response.

@@ -14,13 +14,9 @@ use ottla_security::audit::Actor;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct IncrementalAlterConfigs;
-
-impl Handler for IncrementalAlterConfigs {
-    type Request = IncrementalAlterConfigsRequest;
-
-    const ACCESS: Access<IncrementalAlterConfigsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<IncrementalAlterConfigsRequest> = handle;
+impl Handler for IncrementalAlterConfigsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

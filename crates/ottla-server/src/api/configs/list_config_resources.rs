@@ -14,16 +14,11 @@ use ottla_protocol::{ErrorCode, ResourceType};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct ListConfigResources;
-
-impl Handler for ListConfigResources {
-    type Request = ListConfigResourcesRequest;
-
-    const ACCESS: Access<ListConfigResourcesRequest> =
-        Access::Cluster(AclOperation::DescribeConfigs, |_, failure, _| {
-            ListConfigResourcesResponse::default().with_error_code(failure.code.code())
-        });
-    const HANDLE: HandleFn<ListConfigResourcesRequest> = handle;
+impl Handler for ListConfigResourcesRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::DescribeConfigs, |_, failure, _| {
+        ListConfigResourcesResponse::default().with_error_code(failure.code.code())
+    });
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

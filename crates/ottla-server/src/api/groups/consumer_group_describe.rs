@@ -18,13 +18,9 @@ use crate::api::common::assigned_groups::{check_assigned, query_each, result_of}
 use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct ConsumerGroupDescribe;
-
-impl Handler for ConsumerGroupDescribe {
-    type Request = ConsumerGroupDescribeRequest;
-
-    const ACCESS: Access<ConsumerGroupDescribeRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ConsumerGroupDescribeRequest> = handle;
+impl Handler for ConsumerGroupDescribeRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -25,14 +25,10 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The longest regular expression, which is the longest that its record has room for.
 const EXPRESSION_LEN_MAX: usize = i16::MAX as usize;
 
-pub(crate) struct ConsumerGroupHeartbeat;
-
-impl Handler for ConsumerGroupHeartbeat {
-    type Request = ConsumerGroupHeartbeatRequest;
-
-    const ACCESS: Access<ConsumerGroupHeartbeatRequest> =
+impl Handler for ConsumerGroupHeartbeatRequest {
+    const ACCESS: Access<Self> =
         Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| refusal(failure.code.into()));
-    const HANDLE: HandleFn<ConsumerGroupHeartbeatRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut ConsumerGroupHeartbeatResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

@@ -26,13 +26,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The most groups of a request that are waited for at a time. A wait takes far more memory than the group's id is charged for.
 const GROUPS_AT_ONCE: usize = 1000;
 
-pub(crate) struct DeleteGroups;
-
-impl Handler for DeleteGroups {
-    type Request = DeleteGroupsRequest;
-
-    const ACCESS: Access<DeleteGroupsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DeleteGroupsRequest> = handle;
+impl Handler for DeleteGroupsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteGroupsRequest) -> Outcome<DeleteGroupsResponse> {

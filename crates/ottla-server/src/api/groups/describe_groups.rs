@@ -20,13 +20,9 @@ use crate::api::access::Access;
 use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DescribeGroups;
-
-impl Handler for DescribeGroups {
-    type Request = DescribeGroupsRequest;
-
-    const ACCESS: Access<DescribeGroupsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DescribeGroupsRequest> = handle;
+impl Handler for DescribeGroupsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeGroupsRequest) -> Outcome<DescribeGroupsResponse> {

@@ -41,13 +41,9 @@ const MANY_KEYS_FROM: i16 = 4;
 /// The longest time that the response waits for shards of this node to be loaded.
 const LOADED_WAIT_MAX: Duration = Duration::from_secs(1);
 
-pub(crate) struct FindCoordinator;
-
-impl Handler for FindCoordinator {
-    type Request = FindCoordinatorRequest;
-
-    const ACCESS: Access<FindCoordinatorRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<FindCoordinatorRequest> = handle;
+impl Handler for FindCoordinatorRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut FindCoordinatorResponse) -> impl Iterator<Item = &mut i16> {
         let coordinators = response.coordinators.iter_mut();

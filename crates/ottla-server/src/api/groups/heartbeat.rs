@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use ottla_broker::Broker;
-use ottla_coordinator::Heartbeat as Beat;
+use ottla_coordinator::Heartbeat;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
@@ -14,17 +14,13 @@ use crate::api::access::Access;
 use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct Heartbeat;
-
-impl Handler for Heartbeat {
-    type Request = HeartbeatRequest;
-
-    const ACCESS: Access<HeartbeatRequest> = Access::Group(
+impl Handler for HeartbeatRequest {
+    const ACCESS: Access<Self> = Access::Group(
         AclOperation::Read,
         |request| &request.group_id,
         |_, failure, _| HeartbeatResponse::default().with_error_code(failure.code.code()),
     );
-    const HANDLE: HandleFn<HeartbeatRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut HeartbeatResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()
@@ -32,7 +28,7 @@ impl Handler for Heartbeat {
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: HeartbeatRequest) -> Outcome<HeartbeatResponse> {
-    let beat = Beat {
+    let beat = Heartbeat {
         group_id: request.group_id.to_string(),
         member_id: request.member_id.to_string(),
         group_instance_id: request.group_instance_id.map(|id| id.to_string()),

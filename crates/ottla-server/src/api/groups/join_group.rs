@@ -16,17 +16,13 @@ use ottla_protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct Join;
-
-impl Handler for Join {
-    type Request = JoinGroupRequest;
-
-    const ACCESS: Access<JoinGroupRequest> = Access::Group(
+impl Handler for JoinGroupRequest {
+    const ACCESS: Access<Self> = Access::Group(
         AclOperation::Read,
         |request| &request.group_id,
         |_, failure, version| refusal(version, String::new(), &failure),
     );
-    const HANDLE: HandleFn<JoinGroupRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut JoinGroupResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

@@ -20,17 +20,13 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The first version that has a list of members.
 const MANY_MEMBERS_FROM: i16 = 3;
 
-pub(crate) struct Leave;
-
-impl Handler for Leave {
-    type Request = LeaveGroupRequest;
-
-    const ACCESS: Access<LeaveGroupRequest> = Access::Group(
+impl Handler for LeaveGroupRequest {
+    const ACCESS: Access<Self> = Access::Group(
         AclOperation::Read,
         |request| &request.group_id,
         |_, failure, _| LeaveGroupResponse::default().with_error_code(failure.code.code()),
     );
-    const HANDLE: HandleFn<LeaveGroupRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: LeaveGroupRequest) -> Outcome<LeaveGroupResponse> {

@@ -21,13 +21,9 @@ use crate::api::access::Access;
 use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct ListGroups;
-
-impl Handler for ListGroups {
-    type Request = ListGroupsRequest;
-
-    const ACCESS: Access<ListGroupsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ListGroupsRequest> = handle;
+impl Handler for ListGroupsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListGroupsRequest) -> Outcome<ListGroupsResponse> {

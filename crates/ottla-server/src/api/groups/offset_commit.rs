@@ -34,13 +34,9 @@ const MEMBER_EPOCHS_FROM: i16 = 9;
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
 
-pub(crate) struct OffsetCommit;
-
-impl Handler for OffsetCommit {
-    type Request = OffsetCommitRequest;
-
-    const ACCESS: Access<OffsetCommitRequest> = Access::Group(AclOperation::Read, |request| &request.group_id, refusal);
-    const HANDLE: HandleFn<OffsetCommitRequest> = handle;
+impl Handler for OffsetCommitRequest {
+    const ACCESS: Access<Self> = Access::Group(AclOperation::Read, |request| &request.group_id, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut OffsetCommitResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);

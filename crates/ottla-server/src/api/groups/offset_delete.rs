@@ -19,17 +19,13 @@ use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct OffsetDelete;
-
-impl Handler for OffsetDelete {
-    type Request = OffsetDeleteRequest;
-
-    const ACCESS: Access<OffsetDeleteRequest> = Access::Group(
+impl Handler for OffsetDeleteRequest {
+    const ACCESS: Access<Self> = Access::Group(
         AclOperation::Delete,
         |request| &request.group_id,
         |_, failure, _| OffsetDeleteResponse::default().with_error_code(failure.code.code()),
     );
-    const HANDLE: HandleFn<OffsetDeleteRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetDeleteRequest) -> Outcome<OffsetDeleteResponse> {

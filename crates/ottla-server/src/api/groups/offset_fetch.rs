@@ -40,13 +40,9 @@ const MANY_GROUPS_FROM: i16 = 8;
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
 
-pub(crate) struct OffsetFetch;
-
-impl Handler for OffsetFetch {
-    type Request = OffsetFetchRequest;
-
-    const ACCESS: Access<OffsetFetchRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<OffsetFetchRequest> = handle;
+impl Handler for OffsetFetchRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut OffsetFetchResponse) -> impl Iterator<Item = &mut i16> {
         // Version 1 has an error for each partition instead of one for the group.

@@ -15,14 +15,10 @@ use ottla_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct Sync;
-
-impl Handler for Sync {
-    type Request = SyncGroupRequest;
-
-    const ACCESS: Access<SyncGroupRequest> =
+impl Handler for SyncGroupRequest {
+    const ACCESS: Access<Self> =
         Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| refusal(&failure));
-    const HANDLE: HandleFn<SyncGroupRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut SyncGroupResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

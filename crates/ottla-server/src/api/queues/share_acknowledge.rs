@@ -21,15 +21,11 @@ use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::api::internal_calls::{InternalCall, is_proven};
 
-pub(crate) struct ShareAcknowledge;
-
 type Served = Result<Outcome<ShareAcknowledgeResponse>, Failure>;
 
-impl Handler for ShareAcknowledge {
-    type Request = ShareAcknowledgeRequest;
-
-    const ACCESS: Access<ShareAcknowledgeRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ShareAcknowledgeRequest> = handle;
+impl Handler for ShareAcknowledgeRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut ShareAcknowledgeResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);

@@ -35,13 +35,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// librdkafka asks one broker at a time, and would idle here while another has a backlog.
 const VISIT_MAX: Duration = Duration::from_millis(50);
 
-pub(crate) struct ShareFetch;
-
-impl Handler for ShareFetch {
-    type Request = ShareFetchRequest;
-
-    const ACCESS: Access<ShareFetchRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ShareFetchRequest> = handle;
+impl Handler for ShareFetchRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut ShareFetchResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);

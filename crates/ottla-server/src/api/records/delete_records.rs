@@ -32,13 +32,9 @@ const HIGH_WATERMARK: i64 = -1;
 /// The shortest timeout. Kafka waits for no disk, so its clients get by with timeouts that leave no time for one.
 const TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
-pub(crate) struct DeleteRecords;
-
-impl Handler for DeleteRecords {
-    type Request = DeleteRecordsRequest;
-
-    const ACCESS: Access<DeleteRecordsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DeleteRecordsRequest> = handle;
+impl Handler for DeleteRecordsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut DeleteRecordsResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);

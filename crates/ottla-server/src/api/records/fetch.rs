@@ -43,13 +43,9 @@ use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::common::sync_wait::{SyncWait, synced};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct Fetch;
-
-impl Handler for Fetch {
-    type Request = FetchRequest;
-
-    const ACCESS: Access<FetchRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<FetchRequest> = handle;
+impl Handler for FetchRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut FetchResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);

@@ -40,13 +40,9 @@ const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
-pub(crate) struct ListOffsets;
-
-impl Handler for ListOffsets {
-    type Request = ListOffsetsRequest;
-
-    const ACCESS: Access<ListOffsetsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ListOffsetsRequest> = handle;
+impl Handler for ListOffsetsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut ListOffsetsResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);

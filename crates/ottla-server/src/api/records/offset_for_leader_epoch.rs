@@ -18,13 +18,9 @@ use ottla_security::acl::Resource;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct OffsetForLeaderEpoch;
-
-impl Handler for OffsetForLeaderEpoch {
-    type Request = OffsetForLeaderEpochRequest;
-
-    const ACCESS: Access<OffsetForLeaderEpochRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<OffsetForLeaderEpochRequest> = handle;
+impl Handler for OffsetForLeaderEpochRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -10,7 +10,7 @@ use ottla_broker::audit::settle;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{
-    AclOperation, AlterUserScramCredentials as Decision, ScramCredential, ScramMechanism, UserScramCredentialRecord,
+    AclOperation, AlterUserScramCredentials, ScramCredential, ScramMechanism, UserScramCredentialRecord,
 };
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
@@ -28,18 +28,14 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The length of the longest name, and of the longest salt.
 const FIELD_BYTES_MAX: usize = 1024;
 
-pub(crate) struct AlterUserScramCredentials;
-
-impl Handler for AlterUserScramCredentials {
-    type Request = Request;
-
-    const ACCESS: Access<Request> = Access::Cluster(AclOperation::Alter, refusal);
-    const HANDLE: HandleFn<Request> = handle;
+impl Handler for Request {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Response> {
     let changes = read_changes(&request);
-    let decision = Decision { changes: valid_changes(&changes) };
+    let decision = AlterUserScramCredentials { changes: valid_changes(&changes) };
     let actor = Actor::of(call.connection);
     let attempt = |record| broker.authorization.audit().attempt(&actor, audited(record));
     let attempts: Vec<_> = changes.iter().map(|it| it.change.as_ref().ok().map(attempt)).collect();

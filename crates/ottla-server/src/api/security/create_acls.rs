@@ -8,9 +8,7 @@ use std::sync::Arc;
 use ottla_broker::audit::settle;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{
-    Acl, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, CreateAcls as CreateAclsDecision, PatternType,
-};
+use ottla_metadata::{Acl, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, CreateAcls, PatternType};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_acls_request::AclCreation;
 use ottla_protocol::messages::create_acls_response::AclCreationResult;
@@ -25,13 +23,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The longest text that version 1 of DescribeAcls can tell.
 const TEXT_BYTES_MAX: usize = i16::MAX as usize;
 
-pub(crate) struct CreateAcls;
-
-impl Handler for CreateAcls {
-    type Request = CreateAclsRequest;
-    const ACCESS: Access<CreateAclsRequest> =
-        Access::Cluster(AclOperation::Alter, |request, failure, _| refusal(request, failure));
-    const HANDLE: HandleFn<CreateAclsRequest> = handle;
+impl Handler for CreateAclsRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, |request, failure, _| refusal(request, failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateAclsRequest) -> Outcome<CreateAclsResponse> {
@@ -55,7 +49,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateAclsRequest) -> O
         let _memory = memory;
         let attempt = |acl| broker.authorization.audit().attempt(&actor, Change::AclCreated { acl });
         let attempts: Vec<_> = acls.iter().cloned().map(attempt).collect();
-        let created = change_acls(&broker, CreateAclsDecision { acls, mirror }).await;
+        let created = change_acls(&broker, CreateAcls { acls, mirror }).await;
         attempts.into_iter().for_each(|attempt| settle(attempt, &created));
         broker.authorization.audit().written().await;
         let results = read.into_iter().map(|acl| result(acl.and_then(|_| created.clone())));

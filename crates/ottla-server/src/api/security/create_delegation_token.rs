@@ -8,7 +8,7 @@ use ottla_base::{Lane, Principal, Timestamp, Uuid};
 use ottla_broker::audit::settle;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{AclOperation, CreateDelegationToken as Decision, DelegationToken, ScramCredentials};
+use ottla_metadata::{AclOperation, CreateDelegationToken, DelegationToken, ScramCredentials};
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{CreateDelegationTokenRequest as Request, CreateDelegationTokenResponse as Response};
@@ -26,13 +26,9 @@ const RENEWERS_MAX: usize = 32;
 /// The largest length of all principals of a token together.
 const PRINCIPALS_BYTES_MAX: usize = 2048;
 
-pub(crate) struct CreateDelegationToken;
-
-impl Handler for CreateDelegationToken {
-    type Request = Request;
-
-    const ACCESS: Access<Request> = Access::ByHandler;
-    const HANDLE: HandleFn<Request> = handle;
+impl Handler for Request {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Response> {
@@ -112,7 +108,7 @@ async fn store(broker: &Broker, mut token: DelegationToken, hmac: Vec<u8>) -> Re
     let entropy = broker.coordinators.entropy().clone();
     let derive = move || token_credentials(&hmac, &*entropy);
     token.credentials = offload(&**broker.workers(), Lane::Authentication, derive).await;
-    Ok(broker.controller.decide_with_default_timeout(Decision { token: Box::new(token) }).await??)
+    Ok(broker.controller.decide_with_default_timeout(CreateDelegationToken { token: Box::new(token) }).await??)
 }
 
 fn refusal(response: Response, code: ErrorCode) -> Response {

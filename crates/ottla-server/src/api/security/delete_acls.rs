@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ottla_broker::audit::settle;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{Acl, AclOperation, DeleteAcls as DeleteAclsDecision, Error, RECORDS_PER_REQUEST_MAX};
+use ottla_metadata::{Acl, AclOperation, DeleteAcls, Error, RECORDS_PER_REQUEST_MAX};
 use ottla_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use ottla_protocol::messages::{DeleteAclsRequest, DeleteAclsResponse};
 use ottla_security::audit::{Actor, Attempt, Change};
@@ -17,13 +17,9 @@ use super::acls::{change_acls, mirror_of, read_filter, require_authorizer};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DeleteAcls;
-
-impl Handler for DeleteAcls {
-    type Request = DeleteAclsRequest;
-    const ACCESS: Access<DeleteAclsRequest> =
-        Access::Cluster(AclOperation::Alter, |request, failure, _| refusal(request, failure));
-    const HANDLE: HandleFn<DeleteAclsRequest> = handle;
+impl Handler for DeleteAclsRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, |request, failure, _| refusal(request, failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteAclsRequest) -> Outcome<DeleteAclsResponse> {
@@ -36,7 +32,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteAclsRequest) -> O
     let filters: Vec<_> = request.filters.iter().map(read_filter).collect();
     let (broker, actor, memory) = (broker.clone(), Actor::of(call.connection), call.memory);
     let request =
-        DeleteAclsDecision { filters: filters.iter().flatten().cloned().collect(), mirror: mirror_of(call.connection) };
+        DeleteAcls { filters: filters.iter().flatten().cloned().collect(), mirror: mirror_of(call.connection) };
     Outcome::later(async move {
         // The filters were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
@@ -51,7 +47,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteAclsRequest) -> O
 }
 
 /// Deletes ACLs, and reports each to the audit log. As long as they are not known, the filters stand for them there.
-async fn delete(broker: &Broker, actor: &Actor, request: DeleteAclsDecision) -> Result<Vec<Vec<Acl>>, Failure> {
+async fn delete(broker: &Broker, actor: &Actor, request: DeleteAcls) -> Result<Vec<Vec<Acl>>, Failure> {
     let attempt = |change| broker.authorization.audit().attempt(actor, change);
     let attempts: Vec<_> =
         request.filters.iter().cloned().map(|filter| attempt(Change::AclsDeleted { filter })).collect();

@@ -17,13 +17,9 @@ use super::acls::{read_filter, require_authorizer};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DescribeAcls;
-
-impl Handler for DescribeAcls {
-    type Request = DescribeAclsRequest;
-    const ACCESS: Access<DescribeAclsRequest> =
-        Access::Cluster(AclOperation::Describe, |_, failure, _| refusal(failure));
-    const HANDLE: HandleFn<DescribeAclsRequest> = handle;
+impl Handler for DescribeAclsRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Describe, |_, failure, _| refusal(failure));
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeAclsRequest) -> Outcome<DescribeAclsResponse> {

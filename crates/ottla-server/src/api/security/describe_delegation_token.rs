@@ -22,13 +22,9 @@ use super::delegation_tokens::{admit, parts};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DescribeDelegationToken;
-
-impl Handler for DescribeDelegationToken {
-    type Request = Request;
-
-    const ACCESS: Access<Request> = Access::ByHandler;
-    const HANDLE: HandleFn<Request> = handle;
+impl Handler for Request {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Response> {

@@ -19,13 +19,9 @@ use ottla_protocol::messages::{
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DescribeUserScramCredentials;
-
-impl Handler for DescribeUserScramCredentials {
-    type Request = Request;
-
-    const ACCESS: Access<Request> = Access::Cluster(AclOperation::Describe, refusal);
-    const HANDLE: HandleFn<Request> = handle;
+impl Handler for Request {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Describe, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 /// Source of the messages: Kafka `ScramImage.describe`.

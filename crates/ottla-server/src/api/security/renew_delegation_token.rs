@@ -12,13 +12,9 @@ use super::delegation_tokens::{granted_ms, set_expiry};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct RenewDelegationToken;
-
-impl Handler for RenewDelegationToken {
-    type Request = Request;
-
-    const ACCESS: Access<Request> = Access::Open;
-    const HANDLE: HandleFn<Request> = handle;
+impl Handler for Request {
+    const ACCESS: Access<Self> = Access::Open;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Response> {

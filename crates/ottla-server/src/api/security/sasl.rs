@@ -12,14 +12,10 @@ use ottla_protocol::messages::{
 use crate::api::access::Access;
 use crate::api::handler::{HandleFn, Handler, Outcome};
 
-pub(crate) struct SaslHandshake;
+impl Handler for SaslHandshakeRequest {
+    const ACCESS: Access<Self> = Access::Open;
 
-impl Handler for SaslHandshake {
-    type Request = SaslHandshakeRequest;
-
-    const ACCESS: Access<SaslHandshakeRequest> = Access::Open;
-
-    const HANDLE: HandleFn<SaslHandshakeRequest> = |_, call, _| {
+    const HANDLE: HandleFn<Self> = |_, call, _| {
         let listener = &call.connection.listener;
         let reason = format_args!("the listener {listener} has no SASL: check the client's port and security.protocol");
         call.connection.refuse(("no SASL", ""), reason, call.client_id.as_deref());
@@ -27,14 +23,10 @@ impl Handler for SaslHandshake {
     };
 }
 
-pub(crate) struct SaslAuthenticate;
+impl Handler for SaslAuthenticateRequest {
+    const ACCESS: Access<Self> = Access::Open;
 
-impl Handler for SaslAuthenticate {
-    type Request = SaslAuthenticateRequest;
-
-    const ACCESS: Access<SaslAuthenticateRequest> = Access::Open;
-
-    const HANDLE: HandleFn<SaslAuthenticateRequest> = |_, _, _| {
+    const HANDLE: HandleFn<Self> = |_, _, _| {
         let message = wire::text("SaslAuthenticate request received after successful authentication");
         let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::IllegalSaslState.code());
         Outcome::Done(response.with_error_message(Some(message)))

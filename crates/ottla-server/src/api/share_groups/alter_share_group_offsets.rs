@@ -29,14 +29,10 @@ use crate::api::access::Access;
 use crate::api::common::assigned_groups::result_of;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct AlterShareGroupOffsets;
-
-impl Handler for AlterShareGroupOffsets {
-    type Request = AlterShareGroupOffsetsRequest;
-
-    const ACCESS: Access<AlterShareGroupOffsetsRequest> =
+impl Handler for AlterShareGroupOffsetsRequest {
+    const ACCESS: Access<Self> =
         Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| refusal(failure));
-    const HANDLE: HandleFn<AlterShareGroupOffsetsRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 /// A request that is checked, and not carried out yet.

@@ -21,14 +21,10 @@ use crate::api::access::Access;
 use crate::api::common::assigned_groups::result_of;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DeleteShareGroupOffsets;
-
-impl Handler for DeleteShareGroupOffsets {
-    type Request = DeleteShareGroupOffsetsRequest;
-
-    const ACCESS: Access<DeleteShareGroupOffsetsRequest> =
+impl Handler for DeleteShareGroupOffsetsRequest {
+    const ACCESS: Access<Self> =
         Access::Group(AclOperation::Delete, |request| &request.group_id, |_, failure, _| refusal(failure));
-    const HANDLE: HandleFn<DeleteShareGroupOffsetsRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 /// The name of a topic in the request, and its id.

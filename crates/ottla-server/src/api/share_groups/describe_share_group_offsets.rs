@@ -31,13 +31,9 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The most groups of a request whose leaders are asked at a time.
 const GROUPS_AT_ONCE: usize = 16;
 
-pub(crate) struct DescribeShareGroupOffsets;
-
-impl Handler for DescribeShareGroupOffsets {
-    type Request = DescribeShareGroupOffsetsRequest;
-
-    const ACCESS: Access<DescribeShareGroupOffsetsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DescribeShareGroupOffsetsRequest> = handle;
+impl Handler for DescribeShareGroupOffsetsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -17,13 +17,9 @@ use crate::api::common::assigned_groups::{check_assigned, query_each, result_of}
 use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct ShareGroupDescribe;
-
-impl Handler for ShareGroupDescribe {
-    type Request = ShareGroupDescribeRequest;
-
-    const ACCESS: Access<ShareGroupDescribeRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ShareGroupDescribeRequest> = handle;
+impl Handler for ShareGroupDescribeRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -17,14 +17,10 @@ use crate::api::common::assigned_groups::check_subscribed;
 use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct ShareGroupHeartbeat;
-
-impl Handler for ShareGroupHeartbeat {
-    type Request = ShareGroupHeartbeatRequest;
-
-    const ACCESS: Access<ShareGroupHeartbeatRequest> =
+impl Handler for ShareGroupHeartbeatRequest {
+    const ACCESS: Access<Self> =
         Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| refusal(failure.code.into()));
-    const HANDLE: HandleFn<ShareGroupHeartbeatRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut ShareGroupHeartbeatResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

@@ -26,13 +26,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The status of a topology description that was asked for.
 const NOT_STORED: i8 = 1;
 
-pub(crate) struct StreamsGroupDescribe;
-
-impl Handler for StreamsGroupDescribe {
-    type Request = StreamsGroupDescribeRequest;
-
-    const ACCESS: Access<StreamsGroupDescribeRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<StreamsGroupDescribeRequest> = handle;
+impl Handler for StreamsGroupDescribeRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -27,14 +27,10 @@ const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
 /// The lag at which a warm-up task would count as caught up, which is Kafka's.
 const ACCEPTABLE_RECOVERY_LAG: i64 = 10_000;
 
-pub(crate) struct StreamsGroupHeartbeat;
-
-impl Handler for StreamsGroupHeartbeat {
-    type Request = StreamsGroupHeartbeatRequest;
-
-    const ACCESS: Access<StreamsGroupHeartbeatRequest> =
+impl Handler for StreamsGroupHeartbeatRequest {
+    const ACCESS: Access<Self> =
         Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| rejection(failure.code.into()));
-    const HANDLE: HandleFn<StreamsGroupHeartbeatRequest> = handle;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut StreamsGroupHeartbeatResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

@@ -16,13 +16,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The codecs for metrics, in Kafka's order of preference.
 const CODECS: [Compression; 4] = [Compression::Zstd, Compression::Lz4, Compression::Gzip, Compression::Snappy];
 
-pub(crate) struct GetTelemetrySubscriptions;
-
-impl Handler for GetTelemetrySubscriptions {
-    type Request = GetTelemetrySubscriptionsRequest;
-
-    const ACCESS: Access<GetTelemetrySubscriptionsRequest> = Access::Open;
-    const HANDLE: HandleFn<GetTelemetrySubscriptionsRequest> = handle;
+impl Handler for GetTelemetrySubscriptionsRequest {
+    const ACCESS: Access<Self> = Access::Open;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

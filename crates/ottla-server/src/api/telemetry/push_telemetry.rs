@@ -16,13 +16,9 @@ use ottla_records::Compression;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct PushTelemetry;
-
-impl Handler for PushTelemetry {
-    type Request = PushTelemetryRequest;
-
-    const ACCESS: Access<PushTelemetryRequest> = Access::Open;
-    const HANDLE: HandleFn<PushTelemetryRequest> = handle;
+impl Handler for PushTelemetryRequest {
+    const ACCESS: Access<Self> = Access::Open;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: PushTelemetryRequest) -> Outcome<PushTelemetryResponse> {

@@ -7,9 +7,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, PartitionIndex};
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{
-    AclOperation, AlterPartitionReassignments as ReassignmentsDecision, Image, Partition, Reassignment,
-};
+use ottla_metadata::{AclOperation, AlterPartitionReassignments, Image, Partition, Reassignment};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -20,13 +18,9 @@ use crate::api::access::Access;
 use crate::api::common::named_partitions::{NamedPartitions, by_topic};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct AlterPartitionReassignments;
-
-impl Handler for AlterPartitionReassignments {
-    type Request = AlterPartitionReassignmentsRequest;
-
-    const ACCESS: Access<AlterPartitionReassignmentsRequest> = Access::Cluster(AclOperation::Alter, refusal);
-    const HANDLE: HandleFn<AlterPartitionReassignmentsRequest> = handle;
+impl Handler for AlterPartitionReassignmentsRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(
@@ -44,7 +38,7 @@ fn handle(
         let partitions: Vec<_> = named.found().map(reassignment).collect();
         let decided = match partitions.is_empty() {
             true => Ok(Vec::new()),
-            false => broker.controller.decide(ReassignmentsDecision { partitions }, timeout).await,
+            false => broker.controller.decide(AlterPartitionReassignments { partitions }, timeout).await,
         };
         response(named.outcomes(decided)).with_allow_replication_factor_change(may_change_factor)
     })

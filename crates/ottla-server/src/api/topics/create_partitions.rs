@@ -12,7 +12,7 @@ use ottla_base::{BrokerId, TopicName};
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::{CONSUMER_OFFSETS, QUEUE_STATE, TRANSACTION_STATE};
 use ottla_broker::{Broker, streams, wire};
-use ottla_metadata::{AclOperation, CreatePartitions as CreatePartitionsDecision, Error, Image, NewPartitions};
+use ottla_metadata::{AclOperation, CreatePartitions, Error, Image, NewPartitions};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use ottla_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -27,13 +27,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 3;
 
-pub(crate) struct CreatePartitions;
-
-impl Handler for CreatePartitions {
-    type Request = CreatePartitionsRequest;
-
-    const ACCESS: Access<CreatePartitionsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<CreatePartitionsRequest> = handle;
+impl Handler for CreatePartitionsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest) -> Outcome<CreatePartitionsResponse> {
@@ -64,7 +60,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest
         let decided = if topics.is_empty() {
             Ok(Vec::new())
         } else {
-            broker.topic_creator.add_partitions(CreatePartitionsDecision { topics, validate_only }, timeout).await
+            broker.topic_creator.add_partitions(CreatePartitions { topics, validate_only }, timeout).await
         };
         mutations.settle(decided.as_deref().unwrap_or_default());
         response(changes, decided)

@@ -13,9 +13,7 @@ use ottla_base::{TopicId, TopicName};
 use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{
-    AclOperation, DeleteTopics as DeleteTopicsDecision, DeletedTopic, Error, Image, Topic, TopicReference,
-};
+use ottla_metadata::{AclOperation, DeleteTopics, DeletedTopic, Error, Image, Topic, TopicReference};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_topics_response::DeletableTopicResult;
 use ottla_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, Uuid};
@@ -30,13 +28,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 5;
 
-pub(crate) struct DeleteTopics;
-
-impl Handler for DeleteTopics {
-    type Request = DeleteTopicsRequest;
-
-    const ACCESS: Access<DeleteTopicsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DeleteTopicsRequest> = handle;
+impl Handler for DeleteTopicsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 /// A topic as the request names it: by its name, by its id, or invalidly by both or neither.
@@ -77,7 +71,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
         let timeout = broker.backup.before_deletion(topic_ids, timeout).await;
-        let decided = broker.controller.decide(DeleteTopicsDecision { topics }, timeout).await;
+        let decided = broker.controller.decide(DeleteTopics { topics }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
 
         let response = response(changes, decided);

@@ -26,13 +26,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The version of Metadata whose descriptions of partitions this response has.
 const METADATA_VERSION: i16 = 13;
 
-pub(crate) struct DescribeTopicPartitions;
-
-impl Handler for DescribeTopicPartitions {
-    type Request = DescribeTopicPartitionsRequest;
-
-    const ACCESS: Access<DescribeTopicPartitionsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DescribeTopicPartitionsRequest> = handle;
+impl Handler for DescribeTopicPartitionsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

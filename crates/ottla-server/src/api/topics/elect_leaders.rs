@@ -10,9 +10,7 @@ use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
 use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{
-    AclOperation, ElectLeaders as ElectLeadersDecision, ElectionReason, Error, RECORDS_PER_REQUEST_MAX,
-};
+use ottla_metadata::{AclOperation, ElectLeaders, ElectionReason, Error, RECORDS_PER_REQUEST_MAX};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use ottla_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
@@ -27,13 +25,9 @@ const PREFERRED: i8 = 0;
 /// Kafka's `ElectionType.UNCLEAN`.
 const UNCLEAN: i8 = 1;
 
-pub(crate) struct ElectLeaders;
-
-impl Handler for ElectLeaders {
-    type Request = ElectLeadersRequest;
-
-    const ACCESS: Access<ElectLeadersRequest> = Access::Cluster(AclOperation::Alter, refusal);
-    const HANDLE: HandleFn<ElectLeadersRequest> = handle;
+impl Handler for ElectLeadersRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Alter, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 /// The outcome for each partition, by topic name and number.
@@ -97,7 +91,7 @@ async fn elect_named(
     let partitions: Vec<_> = named.found().map(|(topic_id, index, ())| (topic_id, index)).collect();
     let decided = match partitions.is_empty() {
         true => Ok(Vec::new()),
-        false => broker.controller.decide(ElectLeadersDecision { reason, partitions: Some(partitions) }, timeout).await,
+        false => broker.controller.decide(ElectLeaders { reason, partitions: Some(partitions) }, timeout).await,
     };
     named.outcomes(decided.map(|results| results.into_iter().map(|(_, _, result)| result).collect()))
 }
@@ -106,7 +100,7 @@ async fn elect_named(
 async fn elect_all(broker: &Broker, reason: ElectionReason, timeout: Duration) -> Result<Results, Failure> {
     let mut results: BTreeMap<(TopicId, PartitionIndex), Result<(), Error>> = BTreeMap::new();
     loop {
-        let decided = broker.controller.decide(ElectLeadersDecision { reason, partitions: None }, timeout).await?;
+        let decided = broker.controller.decide(ElectLeaders { reason, partitions: None }, timeout).await?;
         let elected = decided.iter().filter(|(_, _, result)| result.is_ok()).count();
         results.extend(decided.into_iter().map(|(topic_id, index, result)| ((topic_id, index), result)));
         // One decision has room for so many. If it was full, there may be more to elect.

@@ -16,13 +16,9 @@ use ottla_protocol::messages::{self, ListPartitionReassignmentsRequest, ListPart
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct ListPartitionReassignments;
-
-impl Handler for ListPartitionReassignments {
-    type Request = ListPartitionReassignmentsRequest;
-
-    const ACCESS: Access<ListPartitionReassignmentsRequest> = Access::Cluster(AclOperation::Describe, refusal);
-    const HANDLE: HandleFn<ListPartitionReassignmentsRequest> = handle;
+impl Handler for ListPartitionReassignmentsRequest {
+    const ACCESS: Access<Self> = Access::Cluster(AclOperation::Describe, refusal);
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

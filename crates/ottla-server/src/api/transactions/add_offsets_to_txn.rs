@@ -19,13 +19,9 @@ use ottla_security::acl::Resource;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct AddOffsetsToTxn;
-
-impl Handler for AddOffsetsToTxn {
-    type Request = AddOffsetsToTxnRequest;
-
-    const ACCESS: Access<AddOffsetsToTxnRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<AddOffsetsToTxnRequest> = handle;
+impl Handler for AddOffsetsToTxnRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut AddOffsetsToTxnResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

@@ -26,13 +26,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The first version that brokers send.
 const OF_BROKERS_FROM: i16 = 4;
 
-pub(crate) struct AddPartitionsToTxn;
-
-impl Handler for AddPartitionsToTxn {
-    type Request = AddPartitionsToTxnRequest;
-
-    const ACCESS: Access<AddPartitionsToTxnRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<AddPartitionsToTxnRequest> = handle;
+impl Handler for AddPartitionsToTxnRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut AddPartitionsToTxnResponse) -> impl Iterator<Item = &mut i16> {
         let batched = response.results_by_transaction.iter_mut().flat_map(|result| &mut result.topic_results);

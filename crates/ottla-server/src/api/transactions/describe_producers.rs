@@ -19,13 +19,9 @@ use ottla_storage::ActiveProducer;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DescribeProducers;
-
-impl Handler for DescribeProducers {
-    type Request = DescribeProducersRequest;
-
-    const ACCESS: Access<DescribeProducersRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DescribeProducersRequest> = handle;
+impl Handler for DescribeProducersRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

@@ -20,13 +20,9 @@ use ottla_security::acl::{Resource, Rights};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct DescribeTransactions;
-
-impl Handler for DescribeTransactions {
-    type Request = DescribeTransactionsRequest;
-
-    const ACCESS: Access<DescribeTransactionsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<DescribeTransactionsRequest> = handle;
+impl Handler for DescribeTransactionsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(

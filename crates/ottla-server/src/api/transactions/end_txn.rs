@@ -19,13 +19,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The first version that raises the epoch.
 const RAISES_EPOCH_FROM: i16 = 5;
 
-pub(crate) struct EndTxn;
-
-impl Handler for EndTxn {
-    type Request = EndTxnRequest;
-
-    const ACCESS: Access<EndTxnRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<EndTxnRequest> = handle;
+impl Handler for EndTxnRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut EndTxnResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

@@ -20,13 +20,9 @@ use ottla_security::acl::{Resource, Rights};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
-pub(crate) struct InitProducerId;
-
-impl Handler for InitProducerId {
-    type Request = InitProducerIdRequest;
-
-    const ACCESS: Access<InitProducerIdRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<InitProducerIdRequest> = handle;
+impl Handler for InitProducerIdRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut InitProducerIdResponse) -> impl Iterator<Item = &mut i16> {
         [&mut response.error_code].into_iter()

@@ -28,13 +28,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The states that Kafka knows, and that no client ever sees.
 const PASSING_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
-pub(crate) struct ListTransactions;
-
-impl Handler for ListTransactions {
-    type Request = ListTransactionsRequest;
-
-    const ACCESS: Access<ListTransactionsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ListTransactionsRequest> = handle;
+impl Handler for ListTransactionsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListTransactionsRequest) -> Outcome<ListTransactionsResponse> {

@@ -29,13 +29,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 6;
 
-pub(crate) struct TxnOffsetCommit;
-
-impl Handler for TxnOffsetCommit {
-    type Request = TxnOffsetCommitRequest;
-
-    const ACCESS: Access<TxnOffsetCommitRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<TxnOffsetCommitRequest> = handle;
+impl Handler for TxnOffsetCommitRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut TxnOffsetCommitResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);

@@ -29,13 +29,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The time that the markers of a request have to reach all in-sync replicas.
 const ACKNOWLEDGEMENT_MAX: Duration = Duration::from_secs(5);
 
-pub(crate) struct WriteTxnMarkers;
-
-impl Handler for WriteTxnMarkers {
-    type Request = WriteTxnMarkersRequest;
-
-    const ACCESS: Access<WriteTxnMarkersRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<WriteTxnMarkersRequest> = handle;
+impl Handler for WriteTxnMarkersRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn is_from_broker(broker: &Broker, request: &WriteTxnMarkersRequest) -> bool {
         let first = request.markers.first().and_then(|marker| marker.topics.first());

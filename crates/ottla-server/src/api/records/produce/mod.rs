@@ -47,13 +47,9 @@ use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::api::internal_calls::{check_broker, is_proven};
 
-pub(crate) struct Produce;
-
-impl Handler for Produce {
-    type Request = ProduceRequest;
-
-    const ACCESS: Access<ProduceRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<ProduceRequest> = handle;
+impl Handler for ProduceRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut ProduceResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.responses.iter_mut().flat_map(|topic| &mut topic.partition_responses);

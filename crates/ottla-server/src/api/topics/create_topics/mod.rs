@@ -13,9 +13,7 @@ use ottla_base::{BrokerId, CollectMap as _, PartitionIndex, TopicName};
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::CLUSTER_METADATA;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{
-    AclOperation, CreateTopics as CreateTopicsDecision, CreatedTopic, Error, Image, NewTopic, REGISTRY_TOPIC,
-};
+use ottla_metadata::{AclOperation, CreateTopics, CreatedTopic, Error, Image, NewTopic, REGISTRY_TOPIC};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
 use ottla_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
@@ -32,13 +30,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 6;
 
-pub(crate) struct CreateTopics;
-
-impl Handler for CreateTopics {
-    type Request = CreateTopicsRequest;
-
-    const ACCESS: Access<CreateTopicsRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<CreateTopicsRequest> = handle;
+impl Handler for CreateTopicsRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) -> Outcome<CreateTopicsResponse> {
@@ -60,7 +54,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) ->
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided = broker.topic_creator.create(CreateTopicsDecision { topics, validate_only }, timeout).await;
+        let decided = broker.topic_creator.create(CreateTopics { topics, validate_only }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
         response(version, &broker.config.layers(), &rights, changes, decided)
     })

@@ -33,13 +33,9 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 /// The time for which a broker that is cut off answers a client that looks for leaders. An operator's command is done by then.
 const CUT_OFF_PATIENCE: Duration = Duration::from_millis(500);
 
-pub(crate) struct Metadata;
-
-impl Handler for Metadata {
-    type Request = MetadataRequest;
-
-    const ACCESS: Access<MetadataRequest> = Access::ByHandler;
-    const HANDLE: HandleFn<MetadataRequest> = handle;
+impl Handler for MetadataRequest {
+    const ACCESS: Access<Self> = Access::ByHandler;
+    const HANDLE: HandleFn<Self> = handle;
 
     fn error_codes(response: &mut MetadataResponse) -> impl Iterator<Item = &mut i16> {
         response.topics.iter_mut().map(|topic| &mut topic.error_code)

@@ -1,7 +1,6 @@
 //! [`TopicPartition`], and collections of partitions.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -13,7 +12,8 @@ pub type Partitions = BTreeMap<String, Vec<i32>>;
 pub type ByPartition<T> = BTreeMap<TopicPartition, T>;
 
 /// A partition as a user names it. It may not exist, and the topic's name may be illegal.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema, derive_more::Display)]
+#[display("{topic}-{partition}")]
 pub struct TopicPartition {
     /// The topic's name.
     pub topic: String,
@@ -25,12 +25,6 @@ impl TopicPartition {
     /// Partition `partition` of `topic`.
     pub fn new(topic: impl Into<String>, partition: i32) -> TopicPartition {
         TopicPartition { topic: topic.into(), partition }
-    }
-}
-
-impl fmt::Display for TopicPartition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.topic, self.partition)
     }
 }
 

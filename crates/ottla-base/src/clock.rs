@@ -4,10 +4,12 @@ use std::fmt;
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 /// A point in monotonic time, as the time since an origin that each clock chooses. Only differences between two of them have a meaning.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, derive_more::Debug)]
+#[debug("{_0:?}")]
 pub struct Instant(pub Duration);
 
 impl Instant {
@@ -33,31 +35,14 @@ impl Sub for Instant {
     }
 }
 
-impl fmt::Debug for Instant {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 /// Wall-clock time in milliseconds since the Unix epoch, as records carry it. It may jump, so no deadline is computed from it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, derive_more::Debug)]
+#[debug("{_0}ms")]
 pub struct Timestamp(pub i64);
 
 impl Timestamp {
     /// The timestamp of a record that has none.
     pub const NONE: Timestamp = Timestamp(-1);
-}
-
-impl fmt::Display for Timestamp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Debug for Timestamp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}ms", self.0)
-    }
 }
 
 /// A source of time. Types without I/O take `now` as an argument; only their owners hold a clock.

@@ -41,6 +41,8 @@ impl Entropy for OsEntropy {
 }
 
 /// Pseudo-random numbers from a seed (SplitMix64). Not for secrets.
+#[derive(derive_more::Debug)]
+#[debug("SeededEntropy")]
 pub struct SeededEntropy {
     state: Mutex<u64>,
 }
@@ -65,12 +67,6 @@ impl Entropy for SeededEntropy {
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         z ^ (z >> 31)
-    }
-}
-
-impl fmt::Debug for SeededEntropy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SeededEntropy")
     }
 }
 

@@ -1,14 +1,17 @@
 //! [`Offset`]: the position of a record in its partition.
 
-use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 /// The position of a record in its partition: 0 for the first record ever appended, and never negative for an existing record.
 ///
 /// Names that end in `_end_offset` are exclusive (the next offset to assign), names with `last` are inclusive.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize, Display, derive_more::Debug,
+)]
+#[debug("@{_0}")]
 pub struct Offset(pub i64);
 
 impl Offset {
@@ -39,17 +42,5 @@ impl Sub for Offset {
 
     fn sub(self, other: Offset) -> i64 {
         self.0 - other.0
-    }
-}
-
-impl fmt::Display for Offset {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Debug for Offset {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "@{}", self.0)
     }
 }

@@ -1,13 +1,15 @@
 //! [`Principal`]: who a client is.
 
 use std::borrow::Cow;
-use std::fmt;
 use std::str::FromStr;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 /// Somebody who can have rights, written as `User:alice`. Authentication finds only users, but ACLs and tokens may name any type.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, derive_more::Debug)]
+#[display("{kind}:{name}")]
+#[debug("{:?}", self.to_string())]
 pub struct Principal {
     kind: Cow<'static, str>,
     name: Cow<'static, str>,
@@ -85,18 +87,6 @@ impl FromStr for Principal {
     fn from_str(text: &str) -> Result<Principal, InvalidPrincipal> {
         let (kind, name) = text.split_once(':').ok_or_else(|| InvalidPrincipal(text.to_owned()))?;
         Ok(Principal::new(kind, name))
-    }
-}
-
-impl fmt::Display for Principal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.kind, self.name)
-    }
-}
-
-impl fmt::Debug for Principal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}", self.to_string())
     }
 }
 

@@ -1,15 +1,16 @@
 //! Topic names and partitions.
 
-use std::fmt;
 use std::sync::Arc;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 /// A legal topic name, which is therefore safe as part of a file name.
 ///
 /// It has 1 to 249 characters out of `[a-zA-Z0-9._-]` and is neither `.` nor `..`. Source: Kafka `Topic.validate`.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, derive_more::Debug)]
 #[serde(into = "String", try_from = "String")]
+#[debug("{_0:?}")]
 pub struct TopicName(Arc<str>);
 
 /// The reason that a string is not a topic name.
@@ -89,36 +90,15 @@ impl std::borrow::Borrow<str> for TopicName {
     }
 }
 
-impl fmt::Display for TopicName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl fmt::Debug for TopicName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(&*self.0, f)
-    }
-}
-
 /// The number of a partition in its topic, counted from 0.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, derive_more::Debug)]
+#[debug("{_0:?}")]
 pub struct PartitionIndex(pub i32);
 
-impl fmt::Display for PartitionIndex {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Debug for PartitionIndex {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 /// One partition of a topic. Its text is the name of its folder: `topic-0`.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Display, derive_more::Debug)]
+#[display("{topic}-{partition}")]
+#[debug("{self}")]
 pub struct TopicPartition {
     /// The topic.
     pub topic: TopicName,
@@ -130,18 +110,6 @@ impl TopicPartition {
     /// Partition `partition` of `topic`.
     pub fn new(topic: TopicName, partition: PartitionIndex) -> TopicPartition {
         TopicPartition { topic, partition }
-    }
-}
-
-impl fmt::Display for TopicPartition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.topic, self.partition)
-    }
-}
-
-impl fmt::Debug for TopicPartition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }
 

@@ -6,13 +6,16 @@ use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use crate::Entropy;
 
 /// A 16-byte id. Its text is URL-safe base64 without padding, 22 characters. Source: Kafka `Uuid.toString`.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize, Display, derive_more::Debug)]
 #[serde(into = "String", try_from = "String")]
+#[display("{}", URL_SAFE_NO_PAD.encode(_0))]
+#[debug("{self}")]
 pub struct Uuid(pub [u8; 16]);
 
 impl Ord for Uuid {
@@ -54,18 +57,6 @@ impl Uuid {
                 return id;
             }
         }
-    }
-}
-
-impl fmt::Display for Uuid {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&URL_SAFE_NO_PAD.encode(self.0))
-    }
-}
-
-impl fmt::Debug for Uuid {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }
 

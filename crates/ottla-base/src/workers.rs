@@ -61,13 +61,9 @@ impl Lane {
 }
 
 /// The error of a lane whose queue is full. It hands the job back.
+#[derive(derive_more::Debug)]
+#[debug("Saturated")]
 pub struct Saturated(pub Job);
-
-impl fmt::Debug for Saturated {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Saturated")
-    }
-}
 
 /// Runs jobs off the caller's thread.
 pub trait Workers: Send + Sync + fmt::Debug {
@@ -192,6 +188,8 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// The time without a job after which such a thread ends.
 const REST_MAX: Duration = Duration::from_secs(60);
 
+#[derive(derive_more::Debug)]
+#[debug("Pool({})", queue.name)]
 struct Pool {
     queue: Arc<Queue>,
 }
@@ -347,12 +345,6 @@ impl Drop for Pool {
         self.queue.state.lock().is_closed = true;
         self.queue.ready.notify_all();
         self.queue.closed.notify_all();
-    }
-}
-
-impl fmt::Debug for Pool {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Pool({})", self.queue.name)
     }
 }
 

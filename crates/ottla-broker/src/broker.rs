@@ -2,7 +2,6 @@
 //!
 //! It has no logic of its own. A handler gets the whole broker, and a service keeps only the parts that it uses.
 
-use std::fmt;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, Clock, Entropy, TopicName, Workers};
@@ -40,6 +39,8 @@ use crate::{
 };
 
 /// The parts that the request handlers share. A node has one.
+#[derive(derive_more::Debug)]
+#[debug("Broker({})", self.broker_id())]
 pub struct Broker {
     /// The broker's settings.
     pub config: BrokerConfig,
@@ -264,11 +265,5 @@ impl Broker {
     #[inline]
     pub fn workers(&self) -> &Arc<dyn Workers> {
         &self.workers
-    }
-}
-
-impl fmt::Debug for Broker {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Broker({})", self.broker_id())
     }
 }

@@ -70,6 +70,8 @@ pub fn accept(cluster: &ClusterView, rights: &Rights, session: &Session, client:
         && session.begin(Forwarded { principal, address })
 }
 
+#[derive(derive_more::Debug)]
+#[debug("{client:?}")]
 struct ForwardingTransport {
     forwarder: Forwarder,
     client: Forwarded,
@@ -110,12 +112,6 @@ impl Transport for ForwardingTransport {
 
     fn lookup_problem(&self, peer: &Endpoint) -> Option<LookupProblem> {
         self.forwarder.brokers.transport.lookup_problem(peer)
-    }
-}
-
-impl std::fmt::Debug for ForwardingTransport {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.client.fmt(f)
     }
 }
 

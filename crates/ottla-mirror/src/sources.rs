@@ -1,10 +1,10 @@
 //! [`Sources`]: the clients of the clusters that this node's settings define as sources.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, io};
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::{Admin, Options};
@@ -100,7 +100,8 @@ impl Sources {
 
 /// Connects to a source with its TLS and SASL. Their files are read for the first connection, and again after a
 /// failure, so that a changed password or certificate needs no restart. Clones share them.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("SourceTransport({})", _0.name)]
 struct SourceTransport(Arc<Source>);
 
 struct Source {
@@ -191,12 +192,6 @@ impl Transport for SourceTransport {
 
     fn lookup_problem(&self, peer: &Endpoint) -> Option<LookupProblem> {
         self.0.seams.transport.lookup_problem(peer)
-    }
-}
-
-impl fmt::Debug for SourceTransport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "SourceTransport({})", self.0.name)
     }
 }
 

@@ -1,7 +1,6 @@
 //! [`Acceptor`]: takes connections from listeners and serves each in a task of its own. A connection stays on one runtime for its life.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::future::poll_fn;
 use std::io;
 use std::net::IpAddr;
@@ -411,8 +410,11 @@ impl OpenConnections {
 }
 
 /// The limit that one more connection would exceed, with the number of connections that are open.
+#[derive(derive_more::Display)]
 enum ConnectionLimit {
+    #[display("{_0} connections are open, the maximum that max.connections and the open files limit allow")]
     Total(usize),
+    #[display("{_0} connections are open from its address, the maximum that max.connections.per.ip allows")]
     OfAddress(usize),
 }
 
@@ -421,25 +423,6 @@ impl ConnectionLimit {
         match self {
             ConnectionLimit::Total(_) => "max.connections",
             ConnectionLimit::OfAddress(_) => "max.connections.per.ip",
-        }
-    }
-}
-
-impl fmt::Display for ConnectionLimit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ConnectionLimit::Total(open) => {
-                write!(
-                    f,
-                    "{open} connections are open, the maximum that max.connections and the open files limit allow"
-                )
-            }
-            ConnectionLimit::OfAddress(open) => {
-                write!(
-                    f,
-                    "{open} connections are open from its address, the maximum that max.connections.per.ip allows"
-                )
-            }
         }
     }
 }

@@ -242,7 +242,8 @@ impl fmt::Debug for Session {
 }
 
 /// The number of a connection, counted from 0 since the node's start.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display, derive_more::Debug)]
+#[debug("ConnectionId({_0})")]
 pub struct ConnectionId(pub u64);
 
 impl ConnectionInfo {
@@ -276,18 +277,6 @@ impl fmt::Debug for ServiceOutcome {
             ServiceOutcome::Unfinished(_) => f.write_str("Unfinished"),
             ServiceOutcome::Close => f.write_str("Close"),
         }
-    }
-}
-
-impl fmt::Display for ConnectionId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Debug for ConnectionId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ConnectionId({})", self.0)
     }
 }
 

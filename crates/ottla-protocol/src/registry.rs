@@ -14,15 +14,16 @@ use crate::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use crate::{json_field, plain_json, tags};
 
 /// The id of a schema, which is the same in all subjects. It is positive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
 pub struct SchemaId(pub i32);
 
 /// The other name of a schema, which newer serializers put in a header.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", Uuid::from_bytes(*_0))]
 pub struct Guid(pub [u8; 16]);
 
 /// Either name of a schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
 pub enum SchemaKey {
     /// By id.
     Id(SchemaId),
@@ -269,7 +270,7 @@ pub enum Call {
 }
 
 /// The result of a [`Call`]. All that it shows is durable.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::TryInto)]
 pub enum Reply {
     /// True if the registry's topic exists.
     IsInUse(bool),
@@ -435,32 +436,11 @@ named! {
     Mode, InvalidMode, "mode";
 }
 
-impl fmt::Display for SchemaId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Display for Guid {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Uuid::from_bytes(self.0).fmt(f)
-    }
-}
-
 impl FromStr for Guid {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Guid, Error> {
         let not_found = |_| Error::new(ErrorKind::SchemaNotFound, format!("Schema not found: '{text}' is no GUID"));
         Uuid::try_parse(text).map(|uuid| Guid(uuid.into_bytes())).map_err(not_found)
-    }
-}
-
-impl fmt::Display for SchemaKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SchemaKey::Id(id) => id.fmt(f),
-            SchemaKey::Guid(guid) => guid.fmt(f),
-        }
     }
 }

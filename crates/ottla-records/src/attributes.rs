@@ -1,7 +1,5 @@
 //! [`Attributes`]: the attribute bits of a batch. Unknown bits are preserved.
 
-use std::fmt;
-
 use crate::{Compression, UnknownCompression};
 
 const COMPRESSION_MASK: i16 = 0b111;
@@ -20,7 +18,8 @@ pub enum TimestampType {
 }
 
 /// The 16 attribute bits of a batch.
-#[derive(Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Default, derive_more::Debug)]
+#[debug("Attributes({_0:#b})")]
 pub struct Attributes(pub i16);
 
 impl Attributes {
@@ -78,12 +77,6 @@ impl Attributes {
 
     fn with_bit(self, bit: i16, on: bool) -> Attributes {
         Attributes(if on { self.0 | bit } else { self.0 & !bit })
-    }
-}
-
-impl fmt::Debug for Attributes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Attributes({:#b})", self.0)
     }
 }
 

@@ -1,7 +1,5 @@
 //! [`Schema`]: a parsed schema of any format.
 
-use std::fmt;
-
 use ottla_protocol::registry::{Format, Resolved};
 
 use crate::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX, PARSED_BYTES_PER_BYTE, TEXT_BYTES_MAX};
@@ -25,7 +23,8 @@ enum Parsed {
 pub struct Error(pub(crate) String);
 
 /// A reason why one schema, the *reader*, cannot read the data of another, the *writer*.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{path}: {problem} ({rule}); {remedy}")]
 pub struct Incompatibility {
     /// The place, such as `User.address.zip`.
     pub path: String,
@@ -242,12 +241,5 @@ fn check_sizes(text: &str, imports: &[(String, String)]) -> Result<(), Error> {
     match sizes.into_iter().find(|(size, limit, _)| size > limit) {
         Some((size, limit, unit)) => Err(Error(format!("the schema has {size} {unit}, and the limit is {limit}"))),
         None => Ok(()),
-    }
-}
-
-impl fmt::Display for Incompatibility {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Incompatibility { path, rule, problem, remedy } = self;
-        write!(f, "{path}: {problem} ({rule}); {remedy}")
     }
 }

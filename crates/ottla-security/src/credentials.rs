@@ -2,7 +2,6 @@
 //!
 //! Passwords count as their UTF-8 bytes, without SASLprep, as in Kafka.
 
-use std::fmt;
 use std::num::NonZeroU32;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -16,7 +15,8 @@ use subtle::ConstantTimeEq;
 pub const SALT_BYTES: usize = 26;
 
 /// A password after the costly part of SCRAM, as AlterUserScramCredentials carries it. It is as secret as the password.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("SaltedPassword({mechanism})")]
 pub struct SaltedPassword {
     /// The mechanism that it is for.
     pub mechanism: ScramMechanism,
@@ -54,12 +54,6 @@ impl SaltedPassword {
             server_key: sign(self.mechanism, &self.bytes, b"Server Key"),
             iterations: self.iterations,
         }
-    }
-}
-
-impl fmt::Debug for SaltedPassword {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "SaltedPassword({})", self.mechanism)
     }
 }
 

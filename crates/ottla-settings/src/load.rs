@@ -1,7 +1,6 @@
 //! Loading of the static configuration from a properties file, the environment and `--override`s.
 
 use std::ffi::OsString;
-use std::fmt;
 use std::sync::Arc;
 
 use crate::broker::BrokerSettings;
@@ -31,14 +30,9 @@ pub struct Configuration {
 }
 
 /// Reads a running node's configuration again, from the files that it was started with.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("ConfigurationReader")]
 pub struct ConfigurationReader(pub Arc<dyn Fn() -> Option<Configuration> + Send + Sync>);
-
-impl fmt::Debug for ConfigurationReader {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ConfigurationReader")
-    }
-}
 
 /// [`load_with_environment`] without an environment, for tests. Errors: the same.
 pub fn load(file: Option<PropertiesFile<'_>>, overrides: &[String]) -> Result<Configuration, Errors> {

@@ -1,13 +1,13 @@
 //! [`EntryId`]: the ID of an entry, and its text.
 
-use std::fmt;
-
 use ottla_base::{Offset, Timestamp};
 
 use crate::Error;
 
 /// The ID of an entry, written `ms-seq`. The IDs of a stream rise with its offsets.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display, derive_more::Debug)]
+#[display("{ms}-{seq}")]
+#[debug("{self}")]
 pub struct EntryId {
     /// The time of the append in milliseconds, unless the client chose the ID.
     pub ms: u64,
@@ -80,16 +80,4 @@ impl EntryId {
 /// A time as the first half of an ID.
 pub(crate) fn ms_of(time: Timestamp) -> u64 {
     u64::try_from(time.0).unwrap_or(0)
-}
-
-impl fmt::Display for EntryId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.ms, self.seq)
-    }
-}
-
-impl fmt::Debug for EntryId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
 }

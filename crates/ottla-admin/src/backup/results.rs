@@ -1,7 +1,5 @@
 //! The results of the calls about the backup.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -41,8 +39,9 @@ pub struct BackupStatus {
 }
 
 /// The state of a backup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, derive_more::Display)]
 #[serde(rename_all = "snake_case")]
+#[display(rename_all = "lowercase")]
 pub enum BackupState {
     /// No bucket is configured.
     Off,
@@ -179,11 +178,5 @@ impl RestorePoint {
     /// Its state in words.
     pub fn state(&self) -> String {
         [if self.complete { "complete" } else { "partial" }, if self.kept { ", kept" } else { "" }].concat()
-    }
-}
-
-impl fmt::Display for BackupState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&format!("{self:?}").to_lowercase())
     }
 }

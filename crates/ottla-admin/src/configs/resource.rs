@@ -1,7 +1,5 @@
 //! [`Resource`]: an entity that has configs.
 
-use std::fmt;
-
 use ottla_protocol::ResourceType;
 use ottla_settings::{Layers, Operation, Owner};
 
@@ -23,7 +21,8 @@ pub enum Resource {
 }
 
 /// A config that Ottla accepts and ignores.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, derive_more::Display)]
+#[display("{name} has no effect in Ottla: {reason}")]
 pub struct IgnoredConfig {
     /// The config's name.
     pub name: String,
@@ -59,11 +58,5 @@ impl Resource {
             Resource::Group(_) => ResourceType::Group,
             Resource::ClientMetrics(_) => ResourceType::ClientMetrics,
         }
-    }
-}
-
-impl fmt::Display for IgnoredConfig {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} has no effect in Ottla: {}", self.name, self.reason)
     }
 }

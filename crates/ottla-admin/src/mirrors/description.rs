@@ -1,7 +1,5 @@
 //! [`MirrorDescription`]: a mirror's state, lag and problems. A value that is unknown is `None`, and never 0.
 
-use std::fmt;
-
 use ottla_metadata::{CopyFailure, MirrorSpec, TopicState};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -101,8 +99,9 @@ pub struct PartitionCopy {
 }
 
 /// The state of a mirror, or of one of its topics or partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema, derive_more::Display)]
 #[serde(rename_all = "snake_case")]
+#[display(rename_all = "lowercase")]
 pub enum CopyState {
     /// A partition is not copied until an operator acts. The others are.
     Failed,
@@ -191,17 +190,5 @@ impl CopyState {
             TopicState::Stopping(_) => CopyState::Stopping,
             TopicState::Promoted(_) => CopyState::Promoted,
         }
-    }
-}
-
-impl fmt::Display for CopyState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            CopyState::Failed => "failed",
-            CopyState::Paused => "paused",
-            CopyState::Mirroring => "mirroring",
-            CopyState::Stopping => "stopping",
-            CopyState::Promoted => "promoted",
-        })
     }
 }

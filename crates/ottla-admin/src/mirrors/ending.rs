@@ -9,13 +9,16 @@ use serde::{Deserialize, Serialize};
 use super::status::{Problem, ProblemKind};
 
 /// A reason why a promotion has not begun. Its text may quote the source.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 pub enum Obstacle {
     /// The mirror is paused.
+    #[display("the mirror is paused")]
     Paused,
     /// A check or a last copy has failed.
+    #[display("{}", _0.message)]
     Problem(Problem),
     /// A topic differs from that of the source.
+    #[display("topic {topic} {cause}")]
     Topic {
         /// The topic.
         topic: String,
@@ -23,6 +26,7 @@ pub enum Obstacle {
         cause: TopicObstacle,
     },
     /// A partition may lack records of the source.
+    #[display("partition {partition} of {topic} {cause}")]
     Partition {
         /// The topic.
         topic: String,
@@ -32,6 +36,7 @@ pub enum Obstacle {
         cause: PartitionObstacle,
     },
     /// A group might not resume where it has stopped. A caller that ignores active groups gets none of these.
+    #[display("group {group} {cause}")]
     Group {
         /// The group's id.
         group: String,
@@ -39,19 +44,24 @@ pub enum Obstacle {
         cause: GroupObstacle,
     },
     /// This number of further obstacles is left out. They are like those that are listed.
+    #[display("and {_0} more like these")]
     More(usize),
 }
 
 /// See [`Obstacle::Topic`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 pub enum TopicObstacle {
     /// The source no longer has the topic, or hides it from the mirror.
+    #[display("was deleted in the source, or the mirror may not describe it")]
     Missing,
     /// The source's topic has another id.
+    #[display("was deleted in the source and created again")]
     Recreated,
     /// The topic has appeared during the checks.
+    #[display("has just been created")]
     New,
     /// The numbers of partitions differ.
+    #[display("has a partition count of {source} in the source, and of {here} here")]
     PartitionCount {
         /// The number here.
         here: usize,
@@ -61,17 +71,22 @@ pub enum TopicObstacle {
 }
 
 /// See [`Obstacle::Partition`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 pub enum PartitionObstacle {
     /// The copy has failed.
+    #[display("has failed: {_0}")]
     Failed(CopyFailure),
     /// The copy has not begun.
+    #[display("is not being copied yet")]
     NotBegun,
     /// The leader here has not told the high watermark.
+    #[display("has an unknown lag: its leader here is unavailable")]
     UnknownEnd,
     /// The leader in the source has not told the high watermark.
+    #[display("has an unknown lag: its leader in the source is unavailable")]
     UnknownSourceEnd,
     /// The source has more records.
+    #[display("has a lag of {}: it ends at offset {end} here, and at {source_end} in the source", source_end.saturating_sub(*end))]
     Lag {
         /// The high watermark here.
         end: i64,
@@ -79,18 +94,22 @@ pub enum PartitionObstacle {
         source_end: i64,
     },
     /// The source has lost records that are here.
+    #[display("differs from the source from offset {offset} on")]
     Diverged {
         /// An offset from which on the logs differ.
         offset: i64,
     },
     /// A transaction is open in the source.
+    #[display("has an open transaction in the source, from offset {first_offset} on")]
     OpenTransaction {
         /// The last stable offset there.
         first_offset: i64,
     },
     /// The first copy of a compacted partition is not known to have all tombstones yet.
+    #[display("is still being checked for missing tombstones")]
     Unconfirmed,
     /// The source has got records during the checks.
+    #[display("is still written in the source: its end has moved from offset {from} to {to}")]
     Growing {
         /// Its high watermark at their start.
         from: i64,
@@ -167,57 +186,6 @@ fn is_permanent(kind: ProblemKind) -> bool {
             | RecordsMissing
             | SourceLoss
     )
-}
-
-impl fmt::Display for Obstacle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Obstacle::Paused => f.write_str("the mirror is paused"),
-            Obstacle::Problem(problem) => f.write_str(&problem.message),
-            Obstacle::Topic { topic, cause } => write!(f, "topic {topic} {cause}"),
-            Obstacle::Partition { topic, partition, cause } => write!(f, "partition {partition} of {topic} {cause}"),
-            Obstacle::Group { group, cause } => write!(f, "group {group} {cause}"),
-            Obstacle::More(count) => write!(f, "and {count} more like these"),
-        }
-    }
-}
-
-impl fmt::Display for TopicObstacle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TopicObstacle::Missing => f.write_str("was deleted in the source, or the mirror may not describe it"),
-            TopicObstacle::Recreated => f.write_str("was deleted in the source and created again"),
-            TopicObstacle::New => f.write_str("has just been created"),
-            TopicObstacle::PartitionCount { here, source } => {
-                write!(f, "has a partition count of {source} in the source, and of {here} here")
-            }
-        }
-    }
-}
-
-impl fmt::Display for PartitionObstacle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PartitionObstacle::Failed(failure) => write!(f, "has failed: {failure}"),
-            PartitionObstacle::NotBegun => f.write_str("is not being copied yet"),
-            PartitionObstacle::UnknownEnd => f.write_str("has an unknown lag: its leader here is unavailable"),
-            PartitionObstacle::UnknownSourceEnd => {
-                f.write_str("has an unknown lag: its leader in the source is unavailable")
-            }
-            PartitionObstacle::Lag { end, source_end } => {
-                let lag = source_end.saturating_sub(*end);
-                write!(f, "has a lag of {lag}: it ends at offset {end} here, and at {source_end} in the source")
-            }
-            PartitionObstacle::Diverged { offset } => write!(f, "differs from the source from offset {offset} on"),
-            PartitionObstacle::OpenTransaction { first_offset } => {
-                write!(f, "has an open transaction in the source, from offset {first_offset} on")
-            }
-            PartitionObstacle::Unconfirmed => f.write_str("is still being checked for missing tombstones"),
-            PartitionObstacle::Growing { from, to } => {
-                write!(f, "is still written in the source: its end has moved from offset {from} to {to}")
-            }
-        }
-    }
 }
 
 impl fmt::Display for GroupObstacle {

@@ -32,8 +32,9 @@ pub struct Verification {
 }
 
 /// The outcome of a comparison, from the best to the worst.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
 #[serde(rename_all = "snake_case")]
+#[display(rename_all = "lowercase")]
 pub enum Verdict {
     /// The offsets that both sides have are equal.
     #[default]
@@ -264,16 +265,6 @@ impl TopicVerification {
         if self.difference_count > 0 {
             self.verdict = Verdict::Different;
         }
-    }
-}
-
-impl fmt::Display for Verdict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Verdict::Equal => "equal",
-            Verdict::Incomplete => "incomplete",
-            Verdict::Different => "different",
-        })
     }
 }
 

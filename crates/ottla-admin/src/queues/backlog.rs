@@ -26,8 +26,9 @@ const PAGE_JOBS_MAX: usize = 1000;
 const PAGE_BYTES: usize = 2 << 20;
 
 /// The jobs to list.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema, derive_more::Display)]
 #[serde(rename_all = "lowercase")]
+#[display(rename_all = "lowercase")]
 pub enum JobList {
     /// Those that are due, lowest offset first. Those whose delay has just ended may come last.
     Waiting,
@@ -197,16 +198,6 @@ impl FromStr for JobCursor {
         };
         let cursor = parse().filter(|cursor| cursor.partition >= 0 && cursor.place.offset.0 >= 0);
         cursor.ok_or("this is not the cursor of a page of jobs")
-    }
-}
-
-impl fmt::Display for JobList {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            JobList::Waiting => "waiting",
-            JobList::Delayed => "delayed",
-            JobList::Completed => "completed",
-        })
     }
 }
 

@@ -1,7 +1,6 @@
 //! Lists, finds and counts the dead jobs of a group.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
@@ -28,8 +27,9 @@ const SEARCH_RECORD_BYTES: usize = 16 << 10;
 const PAGE_BYTES: usize = 2 << 20;
 
 /// The place of a letter in its dead-letter topic. As a text it is `PARTITION:OFFSET`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema, derive_more::Display)]
 #[serde(deny_unknown_fields)]
+#[display("{partition}:{offset}")]
 pub struct LetterId {
     /// The partition of the dead-letter topic.
     pub partition: i32,
@@ -346,12 +346,6 @@ fn worker_reason(letter: &Record) -> Option<String> {
 fn header<'a>(letter: &'a Record, name: &str) -> Option<&'a Part> {
     let is_named = |key: &[u8]| key.strip_prefix(HEADER_PREFIX.as_bytes()) == Some(name.as_bytes());
     letter.headers.iter().rfind(|(key, _)| is_named(&key.bytes))?.1.as_ref()
-}
-
-impl fmt::Display for LetterId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.partition, self.offset)
-    }
 }
 
 impl FromStr for LetterId {

@@ -1,6 +1,5 @@
 //! One job by its [`JobId`]: looks it up, cancels it, or runs it before its time.
 
-use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -18,8 +17,9 @@ use crate::records::{ReadLimits, Record};
 use crate::{Admin, Error, Result, queues};
 
 /// The place of a job's record. As a text it is `TOPIC:PARTITION:OFFSET`.
-#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema, derive_more::Display)]
 #[schemars(with = "String")]
+#[display("{topic}:{partition}:{offset}")]
 pub struct JobId {
     /// The queue's topic.
     pub topic: String,
@@ -58,8 +58,9 @@ pub struct Job {
 }
 
 /// The state of a job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema, derive_more::Display)]
 #[serde(rename_all = "lowercase")]
+#[display(rename_all = "lowercase")]
 pub enum JobState {
     /// It is due, and waits for a worker or for an earlier job of its key.
     Waiting,
@@ -260,12 +261,6 @@ impl JobId {
     }
 }
 
-impl fmt::Display for JobId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}", self.topic, self.partition, self.offset)
-    }
-}
-
 impl Serialize for JobId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
@@ -283,23 +278,6 @@ impl FromStr for JobId {
         };
         let id = parse().filter(|id| !id.topic.is_empty() && id.partition >= 0 && id.offset >= 0);
         id.ok_or("a job's id is TOPIC:PARTITION:OFFSET, as in mail:0:17")
-    }
-}
-
-impl fmt::Display for JobState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            JobState::Waiting => "waiting",
-            JobState::Delayed => "delayed",
-            JobState::Active => "active",
-            JobState::Retrying => "retrying",
-            JobState::Dying => "dying",
-            JobState::Completed => "completed",
-            JobState::Dead => "dead",
-            JobState::Cancelled => "cancelled",
-            JobState::Skipped => "skipped",
-            JobState::Finished => "finished",
-        })
     }
 }
 

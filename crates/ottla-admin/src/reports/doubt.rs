@@ -1,22 +1,24 @@
 //! [`Doubt`]: a reason not to conclude from the lists of readers that a topic is unused.
 
-use std::fmt;
-
 use ottla_protocol::report::{Doubts, ReportRequest};
 
 use crate::admin::Gathered;
 use crate::{Admin, Result};
 
 /// A reason for which a group, a queue or a Redis group may exist although it is not listed. The lasting ones sort first.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
 pub enum Doubt {
     /// This partition stores readers, and has a loss that no operator has acknowledged.
+    #[display("partition {_0} has lost records")]
     Loss(String),
     /// Deletion is paused, so the cluster's state may be outdated.
+    #[display("deletion is paused")]
     DeletionPaused,
     /// This partition stores readers, and has no coordinator.
+    #[display("partition {_0} is unavailable")]
     Unavailable(String),
     /// The broker with this id is live, and its report is missing or incomplete.
+    #[display("broker {_0} has not reported all its groups")]
     NoReport(i32),
 }
 
@@ -46,17 +48,6 @@ impl Doubt {
     fn first_of(Doubts { is_deletion_paused, partition_with_loss, unavailable_partition }: Doubts) -> Option<Doubt> {
         let paused = is_deletion_paused.then_some(Doubt::DeletionPaused);
         partition_with_loss.map(Doubt::Loss).or(paused).or(unavailable_partition.map(Doubt::Unavailable))
-    }
-}
-
-impl fmt::Display for Doubt {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Doubt::Loss(partition) => write!(f, "partition {partition} has lost records"),
-            Doubt::DeletionPaused => f.write_str("deletion is paused"),
-            Doubt::Unavailable(partition) => write!(f, "partition {partition} is unavailable"),
-            Doubt::NoReport(broker) => write!(f, "broker {broker} has not reported all its groups"),
-        }
     }
 }
 

@@ -1,7 +1,5 @@
 //! [`Reader`]: a consumer group, a queue or a Redis group in one topic.
 
-use std::fmt;
-
 use ottla_base::CollectMap as _;
 use ottla_protocol::report::{Lag, RedisGroupReport, Report, ReportRequest, Selection};
 use schemars::JsonSchema;
@@ -12,7 +10,9 @@ use crate::admin::Gathered;
 use crate::{Admin, Result};
 
 /// A reader of a topic, with its backlog there.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, JsonSchema, derive_more::Display)]
+// Written as `queue mail`.
+#[display("{kind} {}", group.escape_debug())]
 pub struct Reader {
     /// The topic's name.
     #[serde(skip)]
@@ -46,14 +46,17 @@ pub struct Reader {
 }
 
 /// A way to read a topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema, derive_more::Display)]
 #[serde(rename_all = "snake_case")]
 pub enum ReaderKind {
     /// A consumer group with committed offsets.
+    #[display("group")]
     Group,
     /// A share group.
+    #[display("queue")]
     Queue,
     /// A group of a Redis stream.
+    #[display("Redis group")]
     RedisGroup,
 }
 
@@ -155,22 +158,5 @@ impl Reader {
 
     fn key(&self) -> (&str, ReaderKind, &str, Option<i32>) {
         (&self.topic, self.kind, &self.group, self.partition)
-    }
-}
-
-/// Written as `queue mail`.
-impl fmt::Display for Reader {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.kind, self.group.escape_debug())
-    }
-}
-
-impl fmt::Display for ReaderKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            ReaderKind::Group => "group",
-            ReaderKind::Queue => "queue",
-            ReaderKind::RedisGroup => "Redis group",
-        })
     }
 }

@@ -15,31 +15,10 @@ pub trait FromReply: Sized {
     fn from_reply(reply: Reply) -> Result<Self>;
 }
 
-macro_rules! from_reply {
-    ($($variant:ident($type:ty),)*) => {$(
-        impl FromReply for $type {
-            fn from_reply(reply: Reply) -> Result<$type> {
-                match reply {
-                    Reply::$variant(content) => Ok(content),
-                    _ => Err(unavailable("the broker's response does not match the request")),
-                }
-            }
-        }
-    )*};
-}
-
-from_reply! {
-    IsInUse(bool),
-    Version(Version),
-    Versions(Vec<Version>),
-    Summaries(Vec<Summary>),
-    Schema(Resolved),
-    Conflicts(Vec<String>),
-    MaxId(i32),
-    Deleted(Vec<i32>),
-    Config(Config),
-    Mode(Mode),
-    ForeignEnds(Vec<i64>),
+impl<T: TryFrom<Reply>> FromReply for T {
+    fn from_reply(reply: Reply) -> Result<T> {
+        T::try_from(reply).map_err(|_| unavailable("the broker's response does not match the request"))
+    }
 }
 
 impl Admin {

@@ -36,9 +36,10 @@ const OVERDUE: Duration = Duration::from_secs(10);
 const FAILURE_REPORTED: Duration = Duration::from_secs(15);
 
 /// The reason for which there is no result now.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::From)]
 pub(crate) enum Miss {
     Downloading,
+    #[from]
     Failed(Error),
 }
 
@@ -315,12 +316,6 @@ impl Entry {
 impl Key {
     fn is_span(self) -> bool {
         matches!(self, Key::Span(..))
-    }
-}
-
-impl From<Error> for Miss {
-    fn from(error: Error) -> Miss {
-        Miss::Failed(error)
     }
 }
 

@@ -1,7 +1,7 @@
 //! [`Connector`]: carries the requests of `object_store` over the node's transport and TLS.
 
+use std::io;
 use std::sync::Arc;
-use std::{fmt, io};
 
 use async_trait::async_trait;
 use object_store::ClientOptions;
@@ -23,7 +23,8 @@ const SETTINGS: [(&str, &str); 4] = [
     ("the client's port and its security.protocol", "bucket.endpoint"),
 ];
 
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Connector")]
 pub(super) struct Connector {
     relay: Arc<Relay<HttpRequestBody>>,
     transport: Arc<dyn Transport>,
@@ -69,11 +70,5 @@ impl HttpService for Connector {
                 Err(HttpError::new(HttpErrorKind::Unknown, io::Error::new(error.kind(), with_own_settings(&error))))
             }
         }
-    }
-}
-
-impl fmt::Debug for Connector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Connector")
     }
 }

@@ -5,7 +5,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use std::{fmt, fs, io};
+use std::{fs, io};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -26,6 +26,8 @@ use super::{Progress, Store, StoreError, Visit};
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The objects under a [`BucketUrl`].
+#[derive(derive_more::Debug)]
+#[debug("{url:?}")]
 pub struct Objects {
     url: BucketUrl,
     settings: Bucket,
@@ -233,12 +235,6 @@ impl Client {
 
 fn is_rejection(error: &Error, matches: fn(Rejection<'_>) -> bool) -> bool {
     Rejection::parse(&cause(error).to_string()).is_some_and(matches)
-}
-
-impl fmt::Debug for Objects {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.url.fmt(f)
-    }
 }
 
 #[cfg(test)]

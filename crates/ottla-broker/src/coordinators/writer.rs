@@ -1,6 +1,5 @@
 //! [`ReplicaWriter`]: appends a shard's records to its partition, and reads them back when the shard is loaded.
 
-use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,6 +10,8 @@ use ottla_replica::{Error, Partition};
 use ottla_storage::{Access, ReadRequest};
 
 /// Writes to a replica that this node leads. Reads are not limited by the high watermark.
+#[derive(derive_more::Debug)]
+#[debug("ReplicaWriter({})", partition.topic_partition())]
 pub struct ReplicaWriter {
     partition: Arc<Partition>,
     clock: Arc<dyn Clock>,
@@ -103,11 +104,5 @@ fn rejection(error: Error) -> AppendError {
             tracing::error!(code = "coordinator-write-failed", %error, "failed to append to coordinator partition");
             AppendError::Storage
         }
-    }
-}
-
-impl fmt::Debug for ReplicaWriter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ReplicaWriter({})", self.partition.topic_partition())
     }
 }

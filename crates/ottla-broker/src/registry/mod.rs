@@ -68,7 +68,7 @@ pub struct Known {
 }
 
 /// The reason for which the registry cannot tell now. The caller may retry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub struct Unavailable(pub String);
 
 impl Registry {
@@ -171,12 +171,6 @@ impl Known {
 impl From<Unavailable> for Failure {
     fn from(cause: Unavailable) -> Failure {
         Failure::new(ErrorCode::NotEnoughReplicas, cause)
-    }
-}
-
-impl fmt::Display for Unavailable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 

@@ -38,7 +38,7 @@ pub struct SchemaCheck {
 }
 
 /// The reason why a batch may not be appended, or not yet.
-#[derive(Debug)]
+#[derive(Debug, derive_more::From)]
 pub enum Halt {
     /// The check takes long, and must be repeated on a worker.
     WouldBlock,
@@ -47,13 +47,8 @@ pub enum Halt {
     /// The registry cannot tell. The client should retry.
     Unavailable(Unavailable),
     /// The client gets this error.
+    #[from]
     Rejected(Failure),
-}
-
-impl From<Failure> for Halt {
-    fn from(failure: Failure) -> Halt {
-        Halt::Rejected(failure)
-    }
 }
 
 impl From<ValidationError> for Halt {

@@ -1,7 +1,6 @@
 //! [`SchemaEntry`]: a stored schema, linked to those that it refers to.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::Arc;
 
 use ottla_base::CollectMap as _;
@@ -16,6 +15,8 @@ pub(super) const IMPORTS_MAX: usize = 1000;
 const OVERHEAD_BYTES: usize = 256;
 
 /// A stored schema. It never changes, so it can be read outside of the shard's lock.
+#[derive(derive_more::Debug)]
+#[debug("{stored:?}")]
 pub struct SchemaEntry {
     /// The schema.
     pub stored: Stored,
@@ -90,11 +91,5 @@ impl PartialEq for SchemaEntry {
             || (self.fingerprint == other.fingerprint
                 && self.stored == other.stored
                 && fingerprints(self) == fingerprints(other))
-    }
-}
-
-impl fmt::Debug for SchemaEntry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.stored.fmt(f)
     }
 }

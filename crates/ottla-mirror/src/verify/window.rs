@@ -1,7 +1,6 @@
 //! [`Window`]: the batches of one fetch, which are decoded one at a time and only on request.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::ops::Range;
 
 use ottla_client::AbortedTransactions;
@@ -15,9 +14,11 @@ use super::Fault;
 const DECODED_BYTES_MAX: usize = 128 << 20;
 
 /// One of the two clusters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 pub(super) enum Side {
+    #[display("this cluster")]
     Here,
+    #[display("the source")]
     Source,
 }
 
@@ -149,14 +150,5 @@ impl Entry {
     /// The key by which the record replaces earlier ones. A marker or an aborted record replaces none.
     pub(super) fn compaction_key(&self) -> Option<&[u8]> {
         self.record.key.as_deref().filter(|_| !self.header.attributes.is_control() && self.outcome != Outcome::Aborted)
-    }
-}
-
-impl fmt::Display for Side {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Side::Here => "this cluster",
-            Side::Source => "the source",
-        })
     }
 }

@@ -155,7 +155,8 @@ pub async fn accept(listener: &mut dyn Listener) -> io::Result<Box<dyn Stream>> 
 }
 
 /// The address of a node: a host's name or IP address, and a port.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Debug)]
+#[debug("{self}")]
 pub struct Endpoint {
     /// A name, or an IP address without brackets.
     pub host: String,
@@ -188,11 +189,5 @@ impl fmt::Display for Endpoint {
         } else {
             write!(f, "{}:{}", self.host, self.port)
         }
-    }
-}
-
-impl fmt::Debug for Endpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }

@@ -1,10 +1,10 @@
 //! [`Database`]: finds a suitable server, and logs in.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, io};
 
 use ottla_base::{Entropy, OsEntropy};
 use ottla_net::transport::Transport;
@@ -25,6 +25,9 @@ const NO_PASSWORD: &str = "it asks for a password: set PGPASSWORD, pass --passwo
                            (PGPASSFILE), whose permissions must be 0600";
 
 /// A PostgreSQL database. It is shown as its addresses and name only.
+#[derive(derive_more::Display, derive_more::Debug)]
+#[display("{url}")]
+#[debug("{self}")]
 pub struct Database {
     url: DatabaseUrl,
     password_file: Option<PathBuf>,
@@ -197,17 +200,5 @@ fn connecting(server: &Server) -> String {
             format!("connect to PostgreSQL at {server} ({})", server.host)
         }
         _ => format!("connect to PostgreSQL at {server}"),
-    }
-}
-
-impl fmt::Display for Database {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.url, f)
-    }
-}
-
-impl fmt::Debug for Database {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }

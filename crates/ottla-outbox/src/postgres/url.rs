@@ -12,7 +12,8 @@ use super::tls::TlsSettings;
 use crate::{Error, Result};
 
 /// The way to a database. It is shown as its addresses and name only.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("{self}")]
 pub struct DatabaseUrl {
     pub(super) servers: Servers,
     pub(super) login: Login,
@@ -52,12 +53,6 @@ impl fmt::Display for DatabaseUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&Vec::from_iter(self.servers.listed.iter().map(ToString::to_string)).join(","))?;
         self.login.database.iter().try_for_each(|database| write!(f, "/{database}"))
-    }
-}
-
-impl fmt::Debug for DatabaseUrl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }
 

@@ -1,7 +1,5 @@
 //! [`Row`]: an unpublished row, as the relay has read it.
 
-use std::fmt;
-
 use bytes::Bytes;
 use tokio_postgres::types::{FromSql, Type};
 
@@ -10,7 +8,8 @@ use tokio_postgres::types::{FromSql, Type};
 pub(super) const ROW_BYTES_MAX: usize = 32 << 20;
 
 /// The values of a primary key, as text. It is shown with commas between them.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{}", _0.join(","))]
 pub(crate) struct RowId(pub(crate) Vec<String>);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,12 +39,6 @@ impl RowId {
         columns: std::ops::Range<usize>,
     ) -> Result<RowId, tokio_postgres::Error> {
         columns.map(|column| row.try_get::<_, String>(column)).collect::<Result<_, _>>().map(RowId)
-    }
-}
-
-impl fmt::Display for RowId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.join(","))
     }
 }
 

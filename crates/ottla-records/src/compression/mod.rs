@@ -6,7 +6,6 @@ mod snappy;
 pub(crate) mod spare;
 mod zstd;
 
-use std::fmt;
 use std::io::{Read, Write};
 
 use bytes::Bytes;
@@ -15,7 +14,9 @@ use flate2::write::GzEncoder;
 use thiserror::Error;
 
 /// The codec of a batch, as its attributes name it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+// Writes the codec's name in `compression.type`.
+#[display(rename_all = "lowercase")]
 pub enum Compression {
     /// Uncompressed.
     None,
@@ -66,19 +67,6 @@ impl Compression {
     /// The codec's id, which is the value of the attributes' lowest three bits.
     pub fn id(self) -> u8 {
         self as u8
-    }
-}
-
-/// Writes the codec's name in `compression.type`.
-impl fmt::Display for Compression {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Compression::None => "none",
-            Compression::Gzip => "gzip",
-            Compression::Snappy => "snappy",
-            Compression::Lz4 => "lz4",
-            Compression::Zstd => "zstd",
-        })
     }
 }
 

@@ -35,7 +35,8 @@ pub(super) enum Type {
 }
 
 /// A full name. Names share their namespace, so that a long one does not multiply the size of a schema.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{}", self.within(""))]
 pub(super) struct Name {
     pub(super) simple: String,
     /// Empty for the null namespace.
@@ -179,12 +180,6 @@ impl Name {
     /// The text that stands for this name within any namespace.
     pub(super) fn qualified(&self) -> String {
         format!("{}.{}", self.namespace, self.simple)
-    }
-}
-
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.within(""))
     }
 }
 

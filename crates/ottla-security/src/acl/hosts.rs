@@ -1,6 +1,5 @@
 //! [`Hosts`]: the clients that the host of an ACL stands for.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
@@ -8,9 +7,10 @@ use ipnet::IpNet;
 use ottla_metadata::Acl;
 
 /// The meaning of an ACL's host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Hosts {
     /// `*`.
+    #[display("{}", Acl::WILDCARD)]
     All,
     /// One IP address.
     Address(IpAddr),
@@ -46,16 +46,6 @@ impl FromStr for Hosts {
             Acl::WILDCARD => Ok(Hosts::All),
             _ if text.contains('/') => text.parse().map(Hosts::Range).map_err(|_| InvalidHost),
             _ => text.parse().map(|address: IpAddr| Hosts::Address(address.to_canonical())).map_err(|_| InvalidHost),
-        }
-    }
-}
-
-impl fmt::Display for Hosts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Hosts::All => f.write_str(Acl::WILDCARD),
-            Hosts::Address(address) => address.fmt(f),
-            Hosts::Range(range) => range.fmt(f),
         }
     }
 }

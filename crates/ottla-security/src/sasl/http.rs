@@ -5,7 +5,6 @@
 //! with its process. Each node checks for each request that it still admits the account of a single sign-on.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
@@ -52,7 +51,8 @@ pub struct HttpLogin {
 }
 
 /// The proof of a login. It is as secret as a password.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Ticket({principal})")]
 pub struct Ticket {
     principal: Principal,
     proof: Proof,
@@ -400,12 +400,6 @@ impl Ticket {
             credential_end: None,
             signature: *signature,
         })
-    }
-}
-
-impl fmt::Debug for Ticket {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Ticket({})", self.principal)
     }
 }
 

@@ -26,7 +26,6 @@ mod server;
 mod tests;
 mod users;
 
-use std::fmt;
 use std::time::Duration;
 
 use ottla_base::{Principal, Timestamp};
@@ -51,7 +50,8 @@ const MESSAGE_BYTES_MAX: usize = 64 << 10;
 pub struct Error(String);
 
 /// A way to authenticate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{}", self.name())]
 enum Mechanism {
     Plain,
     Scram(ScramMechanism),
@@ -103,12 +103,6 @@ impl Mechanism {
             Mechanism::Scram(scram) => scram.name(),
             Mechanism::OAuthBearer => "OAUTHBEARER",
         }
-    }
-}
-
-impl fmt::Display for Mechanism {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 

@@ -1,7 +1,7 @@
 //! [`Connector`]: the client's side of TLS.
 
+use std::io;
 use std::sync::Arc;
-use std::{fmt, io};
 
 use arc_swap::ArcSwap;
 use ottla_base::SystemClock;
@@ -17,7 +17,8 @@ use super::sources::Sources;
 use super::stream::TlsStream;
 
 /// Begins TLS on connections. Clones share the configuration, which a node's [`ListenerTls`](super::ListenerTls) reloads.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Connector")]
 pub struct Connector(Arc<ArcSwap<ClientConfig>>);
 
 impl Connector {
@@ -62,11 +63,5 @@ impl Connector {
             stream.process()?;
         }
         Ok(stream)
-    }
-}
-
-impl fmt::Debug for Connector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Connector")
     }
 }

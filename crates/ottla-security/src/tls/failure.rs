@@ -6,9 +6,10 @@ use rustls::{
     AlertDescription as Alert, CertificateError, Error, ExtendedKeyPurpose, InvalidMessage, PeerIncompatible,
 };
 
-#[derive(Debug)]
+#[derive(Debug, derive_more::From)]
 pub(super) enum Failure {
     /// The connection has ended, as that of a load balancer's check does.
+    #[from]
     Io(io::Error),
     /// One side does not accept the other.
     Refused {
@@ -16,12 +17,6 @@ pub(super) enum Failure {
         kind: &'static str,
         reason: String,
     },
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Failure {
-        Failure::Io(error)
-    }
 }
 
 impl From<Failure> for io::Error {

@@ -11,8 +11,8 @@ pub(crate) mod proxy;
 mod relay;
 mod watched;
 
+use std::io;
 use std::time::Duration;
-use std::{fmt, io};
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -37,6 +37,9 @@ const MEDIA_TYPES: &str = "application/json, application/jwk-set+json";
 const REDIRECTS_MAX: usize = 5;
 
 /// A page, and the means to reach it, the pages below it, and those that they redirect to.
+#[derive(derive_more::Display)]
+// Leaves out the query, which may have a secret.
+#[display("{}{}", page.endpoint, page.uri.path())]
 pub struct Web {
     page: Page,
     tls: Result<tls::Connector, tls::Error>,
@@ -206,12 +209,5 @@ impl Page {
             return Err("it redirects from HTTPS to HTTP, where anybody on the way could replace the keys");
         }
         Ok(next)
-    }
-}
-
-/// Leaves out the query, which may have a secret.
-impl fmt::Display for Web {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.page.endpoint, self.page.uri.path())
     }
 }

@@ -154,7 +154,8 @@ impl FromValue for Vec<HttpEndpoint> {
 }
 
 /// The security protocol of a listener's connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum SecurityProtocol {
     /// Kafka's frames on bare TCP.
     Plaintext,
@@ -168,19 +169,6 @@ pub enum SecurityProtocol {
     Resp,
     /// Redis' protocol over TLS.
     RespSsl,
-}
-
-impl fmt::Display for SecurityProtocol {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            SecurityProtocol::Plaintext => "PLAINTEXT",
-            SecurityProtocol::Ssl => "SSL",
-            SecurityProtocol::SaslPlaintext => "SASL_PLAINTEXT",
-            SecurityProtocol::SaslSsl => "SASL_SSL",
-            SecurityProtocol::Resp => "RESP",
-            SecurityProtocol::RespSsl => "RESP_SSL",
-        })
-    }
 }
 
 impl SecurityProtocol {

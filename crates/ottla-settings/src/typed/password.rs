@@ -1,12 +1,11 @@
 //! [`Password`]: the value of a secret setting.
 
-use std::fmt;
-
 use super::FromValue;
 use crate::value::Value;
 
 /// A text that `Debug` does not show.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("[hidden]")]
 pub struct Password(String);
 
 impl Password {
@@ -19,11 +18,5 @@ impl Password {
 impl FromValue for Password {
     fn from_value(value: &Value) -> Result<Self, String> {
         Ok(Password(Option::from_value(value)?.unwrap_or_default()))
-    }
-}
-
-impl fmt::Debug for Password {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("[hidden]")
     }
 }

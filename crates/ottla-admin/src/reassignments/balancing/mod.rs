@@ -5,7 +5,6 @@
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use futures_util::future::try_join_all;
 
@@ -55,19 +54,25 @@ pub struct Step {
 }
 
 /// The purpose of a step, the most urgent first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Reason {
     /// This broker has been down for too long.
+    #[display("to restore the replicas of broker {_0}")]
     BrokerGone(i32),
     /// A disk of this broker is nearly full.
+    #[display("to relieve a disk of broker {_0}")]
     DiskFilling(i32),
     /// Two replicas share a rack without need.
+    #[display("to spread replicas over the racks")]
     Racks,
     /// Brokers have different numbers of replicas.
+    #[display("to even out the numbers of replicas")]
     Counts,
     /// Brokers have different amounts of data.
+    #[display("to even out the sizes of brokers")]
     Sizes,
     /// Brokers are the preferred leaders of different numbers of partitions. Nothing is copied.
+    #[display("to even out the preferred leaders")]
     Leaders,
 }
 
@@ -184,17 +189,4 @@ impl Survey {
 fn bytes_below(log_dir: &LogDir, percent: u64) -> Option<i128> {
     let free = if log_dir.is_full { 0 } else { log_dir.free_bytes? };
     Some(i128::from(free) - i128::from(log_dir.capacity_bytes?) * i128::from(100 - percent) / 100)
-}
-
-impl fmt::Display for Reason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Reason::BrokerGone(id) => write!(f, "to restore the replicas of broker {id}"),
-            Reason::DiskFilling(id) => write!(f, "to relieve a disk of broker {id}"),
-            Reason::Racks => f.write_str("to spread replicas over the racks"),
-            Reason::Counts => f.write_str("to even out the numbers of replicas"),
-            Reason::Sizes => f.write_str("to even out the sizes of brokers"),
-            Reason::Leaders => f.write_str("to even out the preferred leaders"),
-        }
-    }
 }

@@ -1,6 +1,5 @@
 //! The views of a group that DescribeGroups and ListGroups return.
 
-use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,7 +7,8 @@ use bytes::Bytes;
 use super::{ClassicGroup, Member, Phase};
 
 /// The state of a group, by Kafka's names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{}", self.as_str())]
 pub enum GroupState {
     /// The group has no members, but may have offsets.
     Empty,
@@ -41,12 +41,6 @@ impl GroupState {
             GroupState::Stable => "Stable",
             GroupState::Dead => "Dead",
         }
-    }
-}
-
-impl fmt::Display for GroupState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 

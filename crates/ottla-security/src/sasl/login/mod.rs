@@ -3,9 +3,9 @@
 mod renewable;
 mod wire;
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, io};
 
 use ottla_base::Lane;
 use ottla_metadata::ScramMechanism;
@@ -24,7 +24,8 @@ use super::{Error, Mechanism, Seams, Settings, jaas, plain};
 use crate::credentials::SaltedPassword;
 
 /// A mechanism with the credentials for it. Clones share them.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Login(..)")]
 pub struct Login {
     credentials: Arc<Credentials>,
     seams: Seams,
@@ -101,12 +102,6 @@ impl Login {
             // Kafka refuses a token in this way.
             (response, _) => Err(denied(format!("Authentication failed: {response}"))),
         }
-    }
-}
-
-impl fmt::Debug for Login {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Login(..)")
     }
 }
 

@@ -3,8 +3,6 @@
 //! Only a node's or a client's own settings name one, never a request or a token. From there a few redirects are followed
 //! for keys, and none from HTTPS to HTTP.
 
-use std::fmt;
-
 use ottla_base::Lane;
 use ottla_net::offload;
 
@@ -16,6 +14,7 @@ use crate::web::{Request, Web};
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// The place that a URL names.
+#[derive(derive_more::Display)]
 pub(super) enum Location {
     File(String),
     Web(Box<Web>),
@@ -70,15 +69,6 @@ impl Location {
                 };
                 web.send(&*seams.transport, &request).await.map(|response| response.body)
             }
-        }
-    }
-}
-
-impl fmt::Display for Location {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Location::File(path) => f.write_str(path),
-            Location::Web(web) => web.fmt(f),
         }
     }
 }

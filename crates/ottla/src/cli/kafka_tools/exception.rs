@@ -1,7 +1,5 @@
 //! [`ApiException`]: a broker's rejection as Kafka's tools print it. Scripts look for the name of Java's exception and the message.
 
-use std::fmt;
-
 use ottla_admin::Rejection;
 use ottla_protocol::ErrorCode;
 
@@ -9,19 +7,12 @@ use ottla_protocol::ErrorCode;
 const PACKAGE: &str = "org.apache.kafka.common.errors";
 
 /// A permanent rejection.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{PACKAGE}.{class}: {message}")]
 pub(super) struct ApiException {
     class: &'static str,
     /// The broker's message, or our own if it sent none.
     pub(super) message: String,
-}
-
-impl std::error::Error for ApiException {}
-
-impl fmt::Display for ApiException {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{PACKAGE}.{}: {}", self.class, self.message)
-    }
 }
 
 impl ApiException {

@@ -35,7 +35,7 @@ mod unserved;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fmt::{self, Display};
+use std::fmt::Display;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
@@ -119,7 +119,8 @@ pub fn run(line: &[OsString]) -> Option<ExitCode> {
 }
 
 /// A failure that the tool has printed in the words of Kafka's. Only the exit code is left to do.
-#[derive(Debug)]
+#[derive(Debug, derive_more::Display)]
+#[display("the tool has failed")]
 struct Reported;
 
 impl Reported {
@@ -127,12 +128,6 @@ impl Reported {
     fn on_stderr(error: anyhow::Error) -> anyhow::Error {
         tell(format_args!("{error:#}"));
         anyhow!(Reported)
-    }
-}
-
-impl Display for Reported {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the tool has failed")
     }
 }
 

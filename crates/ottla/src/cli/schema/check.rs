@@ -1,6 +1,6 @@
 //! `ottla schema check`.
 
-use std::fmt::{self, Write as _};
+use std::fmt::Write as _;
 
 use anyhow::{Context as _, ensure};
 use ottla_admin::text::counted;
@@ -47,7 +47,8 @@ pub(super) struct Check {
 }
 
 /// The context of an error that left the schema unchecked. It has an exit code of its own.
-#[derive(Debug)]
+#[derive(Debug, derive_more::Display)]
+#[display("the schema was not checked")]
 pub(in crate::cli) struct NotChecked;
 
 /// The output of `ottla schema check`.
@@ -58,12 +59,6 @@ struct Verdict<'a> {
     problems: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
-}
-
-impl fmt::Display for NotChecked {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the schema was not checked")
-    }
 }
 
 pub(super) fn run(check: &Check) -> anyhow::Result<()> {

@@ -1,6 +1,5 @@
 //! [`Imports`]: the files that a `.proto` file imports. Each has its import path as its subject, as with Confluent's serializers.
 
-use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -17,16 +16,9 @@ const DEPTH_MAX: usize = 100;
 pub(super) struct Imports(Vec<Candidate>);
 
 /// An import that neither a reference nor a directory has.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("the import {0} was not found: add --proto-path with its directory, or a --reference")]
 pub(super) struct MissingImport(String);
-
-impl fmt::Display for MissingImport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the import {} was not found: add --proto-path with its directory, or a --reference", self.0)
-    }
-}
-
-impl std::error::Error for MissingImport {}
 
 impl Imports {
     /// Reads the imports of `root` from `folders`.

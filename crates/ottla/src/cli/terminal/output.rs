@@ -1,22 +1,15 @@
 //! [`Output`]: shows the results of a command, as text or as JSON.
 
-use std::fmt::{self, Display};
+use std::fmt::Display;
 use std::io::{self, BufWriter, StdoutLock, Write};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 
 /// The reader of standard output has stopped reading, as `head` does. The command then ends successfully.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("standard output is closed")]
 pub(in crate::cli) struct StdoutClosed;
-
-impl std::error::Error for StdoutClosed {}
-
-impl Display for StdoutClosed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("standard output is closed")
-    }
-}
 
 /// The arguments that choose the form of results.
 #[derive(Debug, Clone, Copy, clap::Args)]

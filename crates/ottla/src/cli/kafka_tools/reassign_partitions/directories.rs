@@ -1,7 +1,6 @@
 //! The `log_dirs` of a reassignment: replicas that move between the log directories of their brokers (KIP-113).
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,16 +16,11 @@ use super::{Terse, plural, print};
 use crate::cli::kafka_tools::partitions_file::{ANY_LOG_DIR, ListedPartition, PartitionsFile};
 
 /// A partition on one broker.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{name}-{broker}")]
 pub(super) struct Replica {
     pub(super) broker: i32,
     name: TopicPartition,
-}
-
-impl fmt::Display for Replica {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.name, self.broker)
-    }
 }
 
 /// The target log directory of each replica.

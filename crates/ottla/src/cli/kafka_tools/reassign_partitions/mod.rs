@@ -4,7 +4,7 @@ mod directories;
 mod generate;
 
 use std::collections::BTreeSet;
-use std::fmt::{self, Write as _};
+use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -96,14 +96,8 @@ struct Action {
 type Current = ByPartition<Vec<i32>>;
 
 /// An error that Kafka's tool prints without "Error: " in front.
-#[derive(Debug)]
+#[derive(Debug, derive_more::Display)]
 struct Terse(String);
-
-impl fmt::Display for Terse {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 pub(super) fn run(tool: &ReassignPartitions) -> anyhow::Result<()> {
     tool.run().inspect_err(|error| {

@@ -7,18 +7,11 @@ use ottla_broker::error::Failure;
 use ottla_metadata::{Error, Image};
 use ottla_protocol::ErrorCode;
 
+use super::by_topic::{TopicChange, outcomes};
+
 /// The partitions of a request, in its order, each with the value that the request has for it. Those that do not exist are refused without
 /// a decision.
-#[derive(Debug)]
-pub(crate) struct NamedPartitions<T>(Vec<NamedPartition<T>>);
-
-#[derive(Debug)]
-struct NamedPartition<T> {
-    topic: String,
-    index: i32,
-    /// The topic's id and the value for the controller, or the error if there is no such partition.
-    found: Result<(TopicId, T), Failure>,
-}
+pub(crate) struct NamedPartitions<T>(Vec<TopicChange<(String, i32), (TopicId, T)>>);
 
 impl<T: Clone> NamedPartitions<T> {
     /// Finds partitions, given by their topics' names and their numbers.
@@ -32,17 +25,17 @@ impl<T: Clone> NamedPartitions<T> {
         named: impl Iterator<Item = ((&'a str, i32), Result<T, Failure>)>,
     ) -> NamedPartitions<T> {
         let find = |((topic, index), value): ((&str, i32), Result<T, Failure>)| {
-            let found = find(image, topic, index).and_then(|topic_id| Ok((topic_id, value?)));
-            NamedPartition { topic: topic.to_owned(), index, found }
+            let change = find(image, topic, index).and_then(|topic_id| Ok((topic_id, value?)));
+            TopicChange { topic: (topic.to_owned(), index), change }
         };
         NamedPartitions(named.map(find).collect())
     }
 
     /// The partitions to decide on.
     pub(crate) fn found(&self) -> impl Iterator<Item = (TopicId, PartitionIndex, T)> {
-        self.0.iter().filter_map(|partition| {
-            let (topic_id, value) = partition.found.clone().ok()?;
-            Some((topic_id, PartitionIndex(partition.index), value))
+        self.0.iter().filter_map(|TopicChange { topic: (_, index), change }| {
+            let (topic_id, value) = change.clone().ok()?;
+            Some((topic_id, PartitionIndex(*index), value))
         })
     }
 
@@ -52,14 +45,7 @@ impl<T: Clone> NamedPartitions<T> {
         self,
         decided: Result<Vec<Result<(), Error>>, Failure>,
     ) -> Vec<((String, i32), Result<(), Failure>)> {
-        let mut decided = decided.map(Vec::into_iter);
-        let mut next = || match &mut decided {
-            Ok(results) => results.next().expect("there is a decision for each partition").map_err(Failure::from),
-            Err(failure) => Err(failure.clone()),
-        };
-        let outcome =
-            |partition: NamedPartition<T>| ((partition.topic, partition.index), partition.found.and_then(|_| next()));
-        self.0.into_iter().map(outcome).collect()
+        outcomes(self.0, decided).map(|(partition, outcome)| (partition, outcome.map(drop))).collect()
     }
 }
 

@@ -18,7 +18,7 @@ use crate::{Admin, Error, Result, queues};
 pub const DEFAULT_ZONE: &str = "UTC";
 
 /// A schedule, and how far it has come.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ScheduleDescription {
     /// Its name in its queue, and the key of its jobs.
     pub name: String,
@@ -141,25 +141,26 @@ impl Admin {
     }
 }
 
+impl ScheduleDescription {
+    /// Describes a schedule that is not set yet, and so has no owner and no ticks.
+    pub fn of(Schedule { name, timing, value, headers, skip_if_waiting }: Schedule) -> ScheduleDescription {
+        let (cron, zone, every_ms) = match timing {
+            Timing::Cron { expression, zone } => (Some(expression), Some(zone), None),
+            Timing::Every { millis } => (None, None, Some(millis)),
+        };
+        let headers = headers.into_iter().map(|(key, value)| ScheduleHeader { key, value }).collect();
+        ScheduleDescription { name, cron, zone, every_ms, value, headers, skip_if_waiting, ..Default::default() }
+    }
+}
+
 fn describe(queue: &QueueName, status: ScheduleStatus) -> ScheduleDescription {
-    let Schedule { name, timing, value, headers, skip_if_waiting } = status.schedule;
-    let (cron, zone, every_ms) = match timing {
-        Timing::Cron { expression, zone } => (Some(expression), Some(zone), None),
-        Timing::Every { millis } => (None, None, Some(millis)),
-    };
     ScheduleDescription {
-        name,
-        cron,
-        zone,
-        every_ms,
-        value,
-        headers: headers.into_iter().map(|(key, value)| ScheduleHeader { key, value }).collect(),
-        skip_if_waiting,
         owner: status.owner.map(|owner| owner.principal.to_string()),
         denial: status.denial,
         next_tick: status.next_tick.map(|tick| tick.0),
         last_tick: status.last_job.map(|(tick, _)| tick.0),
         last_job: status.last_job.map(|(_, offset)| format!("{}:{}:{offset}", queue.topic, SCHEDULE_PARTITION.0)),
+        ..ScheduleDescription::of(status.schedule)
     }
 }
 

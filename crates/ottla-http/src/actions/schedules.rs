@@ -1,8 +1,6 @@
 //! Sets and deletes the schedules of a queue.
 
-use ottla_admin::queues::{
-    DEFAULT_ZONE, QueueName, Schedule, ScheduleDescription, ScheduleHeader, Timing, check_schedule,
-};
+use ottla_admin::queues::{DEFAULT_ZONE, QueueName, Schedule, ScheduleDescription, Timing, check_schedule};
 use ottla_base::Timestamp;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -84,24 +82,7 @@ pub(crate) async fn delete_schedule(
 /// `schedule` as it would be if it were set at `now`.
 fn preview(schedule: Schedule, now: Timestamp) -> Result<ScheduleDescription> {
     let first_tick = check_schedule(&schedule, now)?;
-    let (cron, zone, every_ms) = match schedule.timing {
-        Timing::Cron { expression, zone } => (Some(expression), Some(zone), None),
-        Timing::Every { millis } => (None, None, Some(millis)),
-    };
-    Ok(ScheduleDescription {
-        name: schedule.name,
-        cron,
-        zone,
-        every_ms,
-        value: schedule.value,
-        headers: schedule.headers.into_iter().map(|(key, value)| ScheduleHeader { key, value }).collect(),
-        skip_if_waiting: schedule.skip_if_waiting,
-        next_tick: Some(first_tick.0),
-        last_tick: None,
-        last_job: None,
-        owner: None,
-        denial: None,
-    })
+    Ok(ScheduleDescription { next_tick: Some(first_tick.0), ..ScheduleDescription::of(schedule) })
 }
 
 #[cfg(test)]

@@ -61,6 +61,7 @@ mod settings;
 mod silent_node;
 mod slow_groups;
 mod start;
+mod stored_data;
 mod suites;
 mod terminal;
 

@@ -1,4 +1,5 @@
-//! One Python environment for the programs on redis-py and the examples of several programs. Each of its own would install mypy again.
+//! One Python environment for the programs on redis-py, the recorder of stored data, and the examples of several programs. Each of its own
+//! would install mypy again.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,8 +11,14 @@ use crate::build::workspace_dir;
 use crate::home::{Home, run, text_files, write_file};
 
 /// Each has a `requirements.txt`. pip fails if two of them pin different versions of a package.
-const FOLDERS: [&str; 5] =
-    ["tests/clients/redis-py", "examples/fan-out", "examples/from-redis", "examples/outbox", "examples/saga"];
+const FOLDERS: [&str; 6] = [
+    "tests/clients/redis-py",
+    "tests/e2e/data/recorder",
+    "examples/fan-out",
+    "examples/from-redis",
+    "examples/outbox",
+    "examples/saga",
+];
 
 /// The folder of the virtual environment. It is installed first, if necessary, which also checks the types of all those programs.
 pub fn typed_python() -> Result<PathBuf> {

@@ -11,11 +11,11 @@ use super::site::{FLEETING, Site};
 use super::wire::{Partition, Wire, retry};
 
 /// Warnings that only say that another node is away, and end when it returns.
-const OF_ABSENT_NODES: &[&str] =
+pub(crate) const OF_ABSENT_NODES: &[&str] =
     &["broker-fenced", "controller-unavailable", "no-active-controller", "rejoin-failed", "replica-fetch-failed"];
 
 /// Warnings about the machine that runs the tests.
-const OF_THE_MACHINE: &[&str] = &["open-files-limit", "slow-disk", "virtual-memory-limit"];
+pub(crate) const OF_THE_MACHINE: &[&str] = &["open-files-limit", "slow-disk", "virtual-memory-limit"];
 
 /// Checks all promises. It adds a record to each partition, and commits an offset.
 pub(super) fn check(site: &mut Site) -> Result<()> {

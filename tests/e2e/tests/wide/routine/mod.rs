@@ -4,7 +4,7 @@
 //! leaves them so. It must not depend on earlier rows, because a new site follows a row that fails.
 
 mod clock;
-mod judge;
+pub(crate) mod judge;
 mod ledger;
 mod node;
 mod rows;

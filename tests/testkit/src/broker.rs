@@ -301,13 +301,6 @@ impl Broker {
         self.launcher.binary = Some(binary.to_owned());
     }
 
-    /// Runs `ottla log downgrade` of the binary under test for this node, which is stopped.
-    pub fn downgrade_log_directories(&self) -> Result<()> {
-        let overrides = self.overrides();
-        let arguments = Vec::from_iter(["log", "downgrade"].into_iter().chain(overrides.iter().map(String::as_str)));
-        crate::OttlaCli::offline().run(&arguments, b"").map(drop)
-    }
-
     /// Starts the process and waits until it answers ApiVersions.
     pub fn start(&mut self) -> Result<()> {
         self.spawn()?;

@@ -15,14 +15,8 @@ pub(crate) const OTTLA_BIN: &str = "OTTLA_BIN";
 /// The commit of the last release.
 const RELEASED_COMMIT: &str = "901de65d";
 
-/// The commit of the last release that had no manifests.
-const BEFORE_MANIFEST_COMMIT: &str = "b438e408";
-
-/// The commit of the last release that had no journal.
-const BEFORE_JOURNAL_COMMIT: &str = "e4668d7";
-
-/// The commit of the last release with the older marker of a promotion.
-const OLD_MARKER_COMMIT: &str = "1997eb2c";
+/// The commit of the release before that, beside which no node runs.
+const OUTDATED_COMMIT: &str = "b438e408";
 
 /// The binary under test: `OTTLA_BIN`, or else the debug build, which is brought up to date first.
 ///
@@ -51,19 +45,9 @@ pub fn released_binary() -> Result<PathBuf> {
     binary_of(RELEASED_COMMIT)
 }
 
-/// Like [`released_binary`], for the last release that had no manifests.
-pub fn binary_before_manifest() -> Result<PathBuf> {
-    binary_of(BEFORE_MANIFEST_COMMIT)
-}
-
-/// Like [`released_binary`], for the last release that had no journal.
-pub fn binary_before_journal() -> Result<PathBuf> {
-    binary_of(BEFORE_JOURNAL_COMMIT)
-}
-
-/// Like [`released_binary`], for the last release with the older marker of a promotion.
-pub fn binary_with_old_marker() -> Result<PathBuf> {
-    binary_of(OLD_MARKER_COMMIT)
+/// Like [`released_binary`], for the release before that.
+pub fn outdated_binary() -> Result<PathBuf> {
+    binary_of(OUTDATED_COMMIT)
 }
 
 fn binary_of(commit: &str) -> Result<PathBuf> {

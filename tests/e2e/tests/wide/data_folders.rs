@@ -1,4 +1,4 @@
-//! Data folders that earlier releases have written open with everything in them, and go on being used.
+//! Data folders of the oldest formats open with everything in them, and go on being used. `stored_data` has those of later releases.
 //!
 //! `data/format-N.tar.gz` is a folder of format version N, as its node left it when it was killed. It has:
 //!
@@ -14,9 +14,9 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use testkit::{Broker, Launcher, OttlaCli, ShareSession, Tmpfs, wait};
+use testkit::{Broker, Launcher, OttlaCli, ShareSession, wait};
 
-use crate::accidents::assert_no_alarm;
+use crate::accidents::{assert_no_loss, resume_deletion};
 
 /// Unpacks the folder of format `version`. It is deleted with the returned value.
 fn unpack(version: u32) -> TempDir {
@@ -94,8 +94,9 @@ fn records_that_were_deleted_in_format_7_are_no_loss() -> anyhow::Result<()> {
         assert_eq!(committed_offset(broker), 100);
         assert_eq!(lines(broker, &["consume", "trimmed", "--exit"]), Vec::from_iter((25..40).map(|n| n.to_string())));
         assert!(lines(broker, &["consume", "expired", "--exit"]).is_empty());
-        assert_no_alarm(broker);
+        assert_no_loss(broker);
     };
+    resume_deletion(&broker.bootstrap());
     check(&broker);
 
     broker.kill()?;
@@ -109,118 +110,6 @@ fn records_that_were_deleted_in_format_7_are_no_loss() -> anyhow::Result<()> {
 
     OttlaCli::new(broker.bootstrap()).run(&["produce", "trimmed"], b"40")?;
     assert_eq!(json_of(&broker, &["consume", "trimmed", "--from", "40", "--exit", "--json"])["offset"], 40);
-    Ok(())
-}
-
-#[test]
-#[expect(clippy::disallowed_methods, reason = "it reads a real node's file")]
-fn older_releases_get_their_files_back_until_the_upgrade() -> anyhow::Result<()> {
-    let folder = unpack(7);
-    let data = folder.path().join("data");
-    let admits_older = || {
-        let fence = std::fs::read_to_string(data.join(".start_counter")).expect("every start writes it");
-        assert_eq!(fence.starts_with('+'), data.join(".held_partitions").exists(), "{fence}");
-        fence.starts_with('+')
-    };
-    let mut broker = Launcher::default().data_dir(&data).start()?;
-    broker.stop()?;
-    assert!(admits_older());
-
-    broker.start()?;
-    broker.kill()?;
-    assert!(!admits_older());
-    broker.downgrade_log_directories()?;
-    assert!(admits_older());
-
-    broker.start()?;
-    check_records(&broker);
-    lines(&broker, &["cluster", "upgrade", "--yes"]);
-    broker.stop()?;
-    assert!(!admits_older());
-    Ok(())
-}
-
-#[test]
-fn a_retention_line_that_is_lost_in_the_upgrade_shows_in_records_that_were_kept_too_long() -> anyhow::Result<()> {
-    for (written, is_noticed) in [("1 hour ago", true), ("now", false)] {
-        let folder = unpack(7);
-        let data = folder.path().join("data");
-        let mut old = Launcher::default().data_dir(&data).setting("log.retention.hours", -1).start()?;
-        lines(&old, &["topic", "create", "kept", "--partitions", "1"]);
-        OttlaCli::new(old.bootstrap()).run(&["produce", "kept", "--from-json"], br#"{"timestamp":5,"value":"a"}"#)?;
-        old.stop()?;
-        let as_old_release = format!("rm retention_defaults && touch -d '{written}' kept-0/*.log");
-        assert!(Command::new("sh").args(["-c", &as_old_release]).current_dir(&data).status()?.success());
-
-        let mut new = Launcher::default().data_dir(&data).start()?;
-        new.kill()?;
-        new.start()?;
-
-        let health = OttlaCli::new(new.bootstrap()).run_to_end(&["cluster", "describe"], b"")?.stdout;
-        assert_eq!(health.contains("so -1 applies"), is_noticed, "{health}");
-    }
-    Ok(())
-}
-
-#[test]
-fn idle_for_the_copies_of_records_that_expire_after_the_upgrade_under_an_unstated_retention() -> anyhow::Result<()> {
-    let (folder, disk) = (unpack(7), Tmpfs::mount(256)?);
-    assert!(Command::new("cp").arg("-r").arg(folder.path().join("data")).arg(disk.path()).status()?.success());
-    let data = disk.path().join("data");
-    let launcher = || Launcher::default().data_dir(&data).setting("log.retention.ms", 86_400_000);
-    let forget_defaults =
-        || assert!(Command::new("rm").arg(data.join("retention_defaults")).status().unwrap().success());
-    let create = |broker: &Broker, topic: &str, record: &str| {
-        lines(broker, &["topic", "create", topic, "--partitions", "1"]);
-        OttlaCli::new(broker.bootstrap()).run(&["produce", topic, "--from-json"], record.as_bytes())
-    };
-    let mut old = launcher().setting("log.cleanup.policy", "compact").start()?;
-    for topic in ["deleted", "needed", "stated", "unneeded"] {
-        create(&old, topic, r#"{"timestamp":5,"key":"k","value":"a"}"#)?;
-    }
-    lines(&old, &["topic", "alter", "stated", "--set", "retention.ms=604800000"]);
-    old.stop()?;
-    forget_defaults();
-
-    // Like a broker that joins later, the last run learns of the upgrade from the metadata alone.
-    let mut new = launcher().start()?;
-    lines(&new, &["cluster", "upgrade", "--yes"]);
-    lines(&new, &["config", "alter", "--broker", "1", "--set", "log.retention.ms=86400000"]);
-    wait::until("the metadata has the time of the upgrade", || {
-        let metadata = data.join("__cluster_metadata-0");
-        Command::new("grep").args(["-rq", "upgraded at"]).arg(metadata).status().unwrap().success().then_some(())
-    });
-    new.stop()?;
-    forget_defaults();
-    let new = launcher().setting("log.retention.check.interval.ms", 100).start()?;
-    let all = ["deleted", "needed", "stated", "unneeded"];
-    let wait_for_copies = |expected: &[&str]| {
-        wait::until(&format!("only {expected:?} have copies"), || {
-            let names = Command::new("ls").arg(&data).output().expect("ls runs").stdout;
-            let names = String::from_utf8_lossy(&names);
-            let has_copy = |topic: &&str| names.lines().any(|name| name.starts_with(topic) && name.ends_with("-stray"));
-            (Vec::from_iter(all.into_iter().filter(has_copy)) == expected).then_some(())
-        })
-    };
-
-    for topic in all {
-        wait::until("retention goes on", || lines(&new, &["consume", topic, "--exit"]).is_empty().then_some(()));
-    }
-    wait_for_copies(&["deleted", "needed", "unneeded"]);
-    assert_no_alarm(&new);
-    assert!(lines(&new, &["cluster", "describe"]).concat().contains("has expired records from before the upgrade"));
-
-    lines(&new, &["topic", "delete", "deleted", "--yes"]);
-    wait_for_copies(&["needed", "unneeded"]);
-
-    lines(&new, &["topic", "alter", "needed", "--set", "retention.ms=-1"]);
-    disk.fill()?;
-    wait_for_copies(&["needed"]);
-    disk.make_room()?;
-
-    assert_no_alarm(&new);
-    lines(&new, &["log", "stray", "adopt", "needed", "--as", "needed-before"]);
-    assert_eq!(lines(&new, &["consume", "needed-before", "--exit"]), ["a"]);
     Ok(())
 }
 

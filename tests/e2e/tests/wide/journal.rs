@@ -1,5 +1,4 @@
-//! The journal in real processes: it restores what a power cut takes from the segments, a start with a full one is quick, and an old
-//! release never runs on a directory whose journal it would ignore.
+//! The journal in real processes: it restores what a power cut takes from the segments, and a start with a full one is quick.
 #![expect(clippy::disallowed_methods, reason = "empties the files of the process under test")]
 
 use std::fs::File;
@@ -7,7 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ottla_records::Compression;
-use testkit::{Broker, Client, Launcher, OttlaCli, build, proof, requests, wait};
+use testkit::{Broker, Client, Launcher, OttlaCli, proof, requests, wait};
 
 const TOPIC: &str = "keyed";
 
@@ -66,25 +65,6 @@ fn a_topic_may_be_called_journal() {
 
     assert_eq!(next_offsets(&broker), [3; 4]);
     assert_eq!(cli.run(&["consume", "journal", "--from", "beginning", "--exit"], b"").expect("it is read"), "entry\n");
-}
-
-#[test]
-#[ignore = "builds the old release: cargo xtask soak downgrade"]
-fn a_release_without_the_journal_starts_only_after_a_clean_stop() {
-    let released = build::binary_before_journal().expect("the old release compiles");
-    // The old release creates the directory, so that its metadata is of a level that both know.
-    let mut old = with_records(Launcher::default().binary(&released));
-    old.stop().expect("it stops as it should");
-    let mut new = Launcher::default().data_dir(old.data_dir()).start().expect("the new version starts");
-    assert_eq!([next_offsets(&new), next_offsets(&new)], [[3; 4], [4; 4]]);
-    new.kill().expect("it ran until it was killed");
-
-    let error = old.start().expect_err("the old release would ignore the journal");
-    assert!(format!("{error:#}").contains("of the newer release"), "{error:#}");
-    new.start().expect("the new version starts again");
-    new.stop().expect("it stops as it should");
-    old.start().expect("the old release starts after a clean stop");
-    assert_eq!(next_offsets(&old), [5; 4]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The parts of `cargo xtask soak` and of `cargo xtask bench limits`. `docs/internals/proof.md` says what each promises.
 
-use testkit::build::{binary_before_journal, binary_before_manifest, binary_with_old_marker, released_binary};
+use testkit::build::{outdated_binary, released_binary};
 
 use self::Role::{Benchmark, Fresh, Named, Once};
 use super::method::Method;
@@ -33,13 +33,9 @@ pub(super) enum Role {
 pub(super) const SOAK: &[Part] = &[
     // Too long for `.ci/run`.
     part("upgrade", Once, Method::WithRelease { prefix: "cluster::upgrade::", build: released_binary }).cases(3, 1),
-    part("downgrade", Once, Method::WithRelease { prefix: "journal::a_release_without", build: binary_before_journal }),
-    part("rollback", Once, Method::WithRelease { prefix: "cluster::rollback::", build: binary_before_manifest }),
-    part(
-        "stored-marker",
-        Once,
-        Method::WithRelease { prefix: "mirror::marker::a_marker_of", build: binary_with_old_marker },
-    ),
+    part("rollback", Once, Method::WithRelease { prefix: "cluster::rollback::", build: released_binary }),
+    part("full-stop", Once, Method::WithRelease { prefix: "cluster::full_stop::", build: outdated_binary }),
+    wide("stored-marker", Once, "mirror::marker::a_marker_of"),
     wide("migration", Once, "migration::"),
     wide("azurite", Once, "backup::manual::on_azurite"),
     wide("minio-versions", Once, "backup::manual::with_versioning"),

@@ -17,4 +17,4 @@ mod sync;
 mod transactions;
 mod unfinished_moves;
 
-pub(crate) use rollback::assert_no_alarm;
+pub(crate) use rollback::{assert_no_alarm, assert_no_loss, resume_deletion};

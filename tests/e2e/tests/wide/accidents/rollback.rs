@@ -409,9 +409,16 @@ fn init_producer(node: &Broker) -> Result<(i64, i16)> {
 /// Waits until the cluster is healthy, and checks that `node` has never logged a pause, a rollback or a loss.
 #[track_caller]
 pub(crate) fn assert_no_alarm(node: &Broker) {
+    assert_no_loss(node);
+    assert_eq!(node.stderr().lines().find(|line| line.contains("deletion-paused")), None);
+}
+
+/// Like [`assert_no_alarm`], for a node whose deletion was paused for a reason.
+#[track_caller]
+pub(crate) fn assert_no_loss(node: &Broker) {
     wait_until_healthy(&node.bootstrap());
     let log = node.stderr();
-    for code in ["deletion-paused", "metadata-rolled-back", "segments-missing", "records-set-aside"] {
+    for code in ["metadata-rolled-back", "segments-missing", "records-set-aside"] {
         assert_eq!(log.lines().find(|line| line.contains(code)), None);
     }
 }
@@ -469,7 +476,7 @@ fn describe_supervised(cluster: &mut Cluster) -> Option<String> {
     Some(described.ok()?.stdout)
 }
 
-pub(super) fn resume_deletion(bootstrap: &str) {
+pub(crate) fn resume_deletion(bootstrap: &str) {
     wait_until_paused(bootstrap);
     wait::until("deletion is resumed", || ottla(bootstrap, "cluster resume-deletion --yes", "").ok());
     wait_until_healthy(bootstrap);

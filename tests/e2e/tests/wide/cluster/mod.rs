@@ -4,6 +4,7 @@ mod clients;
 mod damage;
 mod distance;
 mod faults;
+mod full_stop;
 mod kill;
 mod membership;
 mod quorum;

@@ -1,4 +1,4 @@
-//! A cluster of the last release without manifests is upgraded node by node, goes back, and is upgraded for good.
+//! A cluster of the last release is upgraded node by node, goes back, and is upgraded for good.
 
 use std::path::Path;
 
@@ -10,9 +10,9 @@ use crate::accidents::assert_no_alarm;
 use crate::queues::support::ottla;
 
 #[test]
-#[ignore = "builds an earlier release: cargo xtask soak rollback"]
+#[ignore = "builds the last release: cargo xtask soak rollback"]
 fn a_cluster_can_go_back_until_its_upgrade() -> Result<()> {
-    let released = build::binary_before_manifest()?;
+    let released = build::released_binary()?;
     let mut cluster = ClusterPlan::combined(3).binary(&released).start()?;
     let bootstrap = cluster.bootstrap();
     let run = |command: &str, input: &str| ottla(&bootstrap, command, input);
@@ -43,31 +43,19 @@ fn a_cluster_can_go_back_until_its_upgrade() -> Result<()> {
         load.wait_for_work(200, 5);
         assert_eq!(load.failed(), 0, "records whose delivery failed");
     });
-
-    // The load has stopped the nodes cleanly.
-    let node = cluster.node(1);
-    node.downgrade(&released);
-    let error = node.start().expect_err("there is no way back");
-    assert!(format!("{error:#}").contains(".start_counter"), "{error:#}");
     Ok(())
 }
 
 /// Restarts a node with `binary`, or with the one under test. Node 2 is killed, the others stop cleanly.
 fn replace_release(cluster: &mut Cluster, id: u8, binary: Option<&Path>) -> Result<()> {
     let node = cluster.node(id);
-    let has_crashed = id == 2;
-    if has_crashed {
-        node.kill()?
-    } else {
-        node.stop()?
+    match id {
+        2 => node.kill()?,
+        _ => node.stop()?,
     }
-
     match binary {
         None => node.upgrade(),
         Some(binary) => node.downgrade(binary),
-    }
-    if has_crashed && binary.is_some() {
-        node.downgrade_log_directories()?;
     }
 
     node.start()?;

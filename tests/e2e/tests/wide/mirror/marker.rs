@@ -2,10 +2,11 @@
 
 use anyhow::Result;
 use e2e::Group;
-use testkit::{Broker, ClientProgram, Kcat, Launcher, build, wait};
+use testkit::{Broker, ClientProgram, Kcat, Launcher, wait};
 
 use super::history::{self, at_once};
 use super::operator::Operator;
+use crate::stored_data::Fixture;
 
 /// Without a delay, kafka-python 3 may assign before it has metadata, and then stay without partitions.
 const SETTINGS: [&str; 2] = ["group.initial.rebalance.delay.ms=500", "offsets.topic.num.partitions=1"];
@@ -42,30 +43,23 @@ asyncio.run(asyncio.wait_for(read(), 30))",
 
 #[test]
 fn every_client_reads_across_the_marker() -> Result<()> {
-    let (copy, operator) = promote(Launcher::default())?;
+    let (copy, operator) = promote()?;
     assert_every_client_reads(&copy.bootstrap(), &operator)
 }
 
 #[test]
-#[ignore = "builds an earlier release: cargo xtask soak stored-marker"]
+#[ignore = "runs every client: cargo xtask soak stored-marker"]
 fn a_marker_of_an_earlier_release_is_read_across() -> Result<()> {
-    let (mut copy, operator) = promote(Launcher::default().binary(&build::binary_with_old_marker()?))?;
-    copy.stop()?;
-    copy.upgrade();
-    copy.start()?;
-    assert_every_client_reads(&copy.bootstrap(), &operator)
+    let fixture = Fixture::unpack("0.4", "node-confirmed-killed")?;
+    let copy = fixture.launcher(1).settings(SETTINGS).start()?;
+    assert_every_client_reads(&copy.bootstrap(), &Operator::new("", &copy.bootstrap()))
 }
 
 #[test]
-#[ignore = "builds an earlier release: cargo xtask soak stored-marker"]
+#[ignore = "runs several clients: cargo xtask soak stored-marker"]
 fn a_marker_of_the_source_that_an_earlier_release_has_copied_is_read_across() -> Result<()> {
-    let released = build::binary_with_old_marker()?;
-    let (first, _) = promote(Launcher::default().binary(&released))?;
-    let (mut second, operator) = start_copy(Launcher::default().binary(&released), &first)?;
-    operator.run("copy mirror create main; copy mirror promote main");
-    second.stop()?;
-    second.upgrade();
-    second.start()?;
+    let fixture = Fixture::unpack("0.4", "node-inherited-upgraded-stopped")?;
+    let second = fixture.launcher(1).settings(SETTINGS).start()?;
 
     history::assert_groups_stop_midway(&second.bootstrap());
     Ok(())
@@ -73,8 +67,8 @@ fn a_marker_of_the_source_that_an_earlier_release_has_copied_is_read_across() ->
 
 #[test]
 fn a_promoted_topic_is_mirrored_and_promoted_again() -> Result<()> {
-    let (first, _) = promote(Launcher::default())?;
-    let (second, operator) = start_copy(Launcher::default(), &first)?;
+    let (first, _) = promote()?;
+    let (second, operator) = start_copy(&first)?;
     operator.run("copy mirror create main");
     operator.wait_for("main", |mirror| mirror["lag"] == 0);
     operator.run("copy mirror verify main; copy mirror promote main; echo new | copy produce events --partition 0");
@@ -84,17 +78,19 @@ fn a_promoted_topic_is_mirrored_and_promoted_again() -> Result<()> {
     Ok(())
 }
 
-fn start_copy(launcher: Launcher, source: &Broker) -> Result<(Broker, Operator)> {
-    let copy =
-        launcher.settings(SETTINGS).setting("mirror.source.main.bootstrap.servers", source.bootstrap()).start()?;
+fn start_copy(source: &Broker) -> Result<(Broker, Operator)> {
+    let copy = Launcher::default()
+        .settings(SETTINGS)
+        .setting("mirror.source.main.bootstrap.servers", source.bootstrap())
+        .start()?;
     let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
     Ok((copy, operator))
 }
 
-/// Returns a node of `launcher` with promoted topics, each of whose partitions ends with its marker.
-fn promote(launcher: Launcher) -> Result<(Broker, Operator)> {
+/// Returns a node with promoted topics, each of whose partitions ends with its marker.
+fn promote() -> Result<(Broker, Operator)> {
     let source = Launcher::default().name("the source").settings(SETTINGS).start()?;
-    let (copy, operator) = start_copy(launcher, &source)?;
+    let (copy, operator) = start_copy(&source)?;
     operator.run(RECORDS);
     history::write_backlog(&source.bootstrap());
     operator.run("copy mirror create main; copy mirror promote main");

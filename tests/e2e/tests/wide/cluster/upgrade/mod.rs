@@ -74,7 +74,7 @@ fn under_groups_and_transactions(released: &Path, order: [u8; 3], case: u64) -> 
     Ok(())
 }
 
-/// Moves a log start in a release that keeps no marker of it, which must not look like a loss afterwards.
+/// Moves a log start, which must not look like a loss to the next release.
 fn delete_some_records(bootstrap: &str) -> Result<()> {
     ottla(bootstrap, "topic create trimmed --partitions 1 --replication-factor 3 --config segment.ms=1", "")?;
     for record in ["a", "b", "c"] {

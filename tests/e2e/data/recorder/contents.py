@@ -1,6 +1,5 @@
 """The parts of a fixture's content. `tests/wide/stored_data/contents.txt` has what each must look like."""
 
-import json
 from collections.abc import Callable
 
 import wire
@@ -20,7 +19,7 @@ def records(site: Site) -> None:
 
     # Only the node's file keeps this record.
     site.run("topic create ancient --partitions 1")
-    site.run("produce ancient --from-json", json.dumps({"timestamp": 5, "value": "kept"}))
+    wire.produce(site.ports, "ancient", wire.batch([(None, b"kept")], timestamp=5))
 
     site.run("topic create trimmed --partitions 1 --config segment.ms=1")
     for first in (0, 3, 6):
@@ -33,8 +32,9 @@ def records(site: Site) -> None:
 
     settings = f"--config max.compaction.lag.ms=1 --config delete.retention.ms={FOREVER_MS}"
     site.run(f"topic create words --partitions 1 --config cleanup.policy=compact {settings}")
-    for batch in ([("a", "1"), ("b", "1"), ("c", "1")], [("a", "2"), ("c", None)], [("d", "1")]):
-        site.run("produce words --from-json", *(json.dumps({"key": key, "value": value}) for key, value in batch))
+    site.run("produce words -k :", "a:1", "b:1", "c:1")
+    wire.produce(site.ports, "words", wire.batch([(b"a", b"2"), (b"c", None)]))
+    site.run("produce words -k :", "d:1")
     until("the topic is compacted", lambda: len(site.run("consume words --exit --json").splitlines()) == 4)
 
 
@@ -145,6 +145,6 @@ def last_moments(site: Site) -> None:
     site.run("produce orders -k :", "c:latest")
     site.run("topic delete-records trimmed --before 7 --yes")
     site.wait_until_healthy()
-    site.run("topic delete gone --yes")
+    site.run("topic delete gone" + (" --yes" if "--yes" in site.run("topic delete --help") else ""))
     wire.Producer(site.ports, "shop", "payments").begin_with("open")
     site.run("produce recent -k :", *(f"{key}:1" for key in "abcdefgh"))

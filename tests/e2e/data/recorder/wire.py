@@ -1,4 +1,4 @@
-"""The few requests that the command line cannot send: transactions, a KIP-848 group, and Redis' commands."""
+"""Requests that not every release's command line can send: exact batches, transactions, a KIP-848 group, Redis."""
 
 import socket
 import struct
@@ -86,31 +86,47 @@ def join_and_leave(ports: Sequence[int], group: str, topic: str) -> None:
         call_leader(ports, 68, 1, member + heartbeat, 5)
 
 
+def first_partition(topic: str) -> bytes:
+    return struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, 0)
+
+
+def varint_bytes(data: bytes | None) -> bytes:
+    """`data` behind its length, which must fit into one byte."""
+    return b"\1" if data is None else bytes([2 * len(data)]) + data
+
+
+def batch(records: Sequence[tuple[bytes | None, bytes | None]], timestamp: int = 0, producer: bytes = b"") -> bytes:
+    """The default `timestamp` is now. `producer` has the id, the epoch and the sequence of a transaction's batch."""
+    timestamp = timestamp or time.time_ns() // 1_000_000
+    checked = struct.pack(">hiqq", 0x10 if producer else 0, len(records) - 1, timestamp, timestamp)
+    checked += (producer or struct.pack(">qhi", -1, -1, -1)) + struct.pack(">i", len(records))
+    for index, (key, value) in enumerate(records):
+        checked += varint_bytes(bytes([0, 0, 2 * index]) + varint_bytes(key) + varint_bytes(value) + b"\0")
+    return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, crc32c(checked)) + checked
+
+
+def produce(ports: Sequence[int], topic: str, batch: bytes, transactional_id: bytes = b"\xff\xff") -> None:
+    partition = first_partition(topic)
+    request = transactional_id + struct.pack(">hi", -1, 30_000) + partition + struct.pack(">i", len(batch)) + batch
+    call_leader(ports, 0, 3, request, len(partition))
+
+
 class Producer:
     """A transactional producer for partition 0 of one topic."""
 
     def __init__(self, ports: Sequence[int], transactional_id: str, topic: str) -> None:
         self.ports = ports
         self.id = string(transactional_id)
-        self.partition = struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, 0)
+        self.topic = topic
         self.sequence = 0
         call(ports[0], 10, 1, self.id + b"\1")
         self.id_and_epoch = call_leader(ports, 22, 0, self.id + struct.pack(">i", 60_000), 4)[6:16]
 
     def begin_with(self, value: str) -> None:
-        call_leader(self.ports, 24, 0, self.id + self.id_and_epoch + self.partition, -2)
-        batch = self.batch(value.encode())
-        request = self.id + struct.pack(">hi", -1, 30_000) + self.partition + struct.pack(">i", len(batch)) + batch
-        call_leader(self.ports, 0, 3, request, len(self.partition))
+        call_leader(self.ports, 24, 0, self.id + self.id_and_epoch + first_partition(self.topic), -2)
+        producer = self.id_and_epoch + struct.pack(">i", self.sequence)
+        produce(self.ports, self.topic, batch([(None, value.encode())], producer=producer), self.id)
         self.sequence += 1
 
     def end(self, *, commit: bool) -> None:
         call_leader(self.ports, 26, 0, self.id + self.id_and_epoch + bytes([commit]), 4)
-
-    def batch(self, value: bytes) -> bytes:
-        # Each varint is short enough for one byte.
-        record = bytes([0, 0, 0, 1, 2 * len(value)]) + value + b"\0"
-        now_ms = time.time_ns() // 1_000_000
-        checked = struct.pack(">hiqq", 0x10, 0, now_ms, now_ms) + self.id_and_epoch
-        checked += struct.pack(">iib", self.sequence, 1, 2 * len(record)) + record
-        return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, crc32c(checked)) + checked

@@ -574,6 +574,6 @@ mod tests {
             name: "ottla",
             content: b"\x7fELF\x02\x01\x01\0\n and so on, much of it, line\n after line",
         };
-        assert_eq!(texts(&Examination::new(Some(file), [], &[]).errors), ["ottla:1: not a text file"]);
+        assert_eq!(texts(&Examination::new(Some(file), [], &[]).errors), ["ottla:1: not a text file in UTF-8"]);
     }
 }

@@ -18,7 +18,7 @@ impl dyn Files + '_ {
     /// The text of a file. The error names the file, and nothing of its content.
     pub(crate) fn text(&self, path: &Path) -> Result<String, String> {
         let content = self.read(path).map_err(|error| format!("{}: {error}", path.display()))?;
-        decode_text(&content).ok_or_else(|| format!("{} is not a text file", path.display()))
+        decode_text(&content).ok_or_else(|| format!("{} is not a text file in UTF-8", path.display()))
     }
 
     /// The text of a file that is one value, such as a password.

@@ -49,7 +49,9 @@ impl Sources<'_> {
         let name: Arc<str> = file.name.into();
         let at = |line| Origin::File { file: Arc::clone(&name), line };
         let syntax = |line, what: &str| Error::Syntax { origin: at(line), what: what.to_owned() };
-        let Some(text) = decode_text(file.content) else { return self.errors.push(syntax(1, "not a text file")) };
+        let Some(text) = decode_text(file.content) else {
+            return self.errors.push(syntax(1, "not a text file in UTF-8"));
+        };
         let properties = match parse_properties(&text) {
             Ok(properties) => properties,
             Err(error) => return self.errors.push(syntax(error.line, error.what)),

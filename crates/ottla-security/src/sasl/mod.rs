@@ -155,7 +155,7 @@ impl<'a> Settings<'a> {
 /// Reads a text file. Waits for the disk.
 fn read_text(path: &str) -> Result<String, String> {
     let bytes = crate::files::read(path.as_ref()).map_err(|error| error.to_string())?;
-    ottla_settings::decode_text(&bytes).ok_or_else(|| "not a text file".to_owned())
+    ottla_settings::decode_text(&bytes).ok_or_else(|| "not a text file in UTF-8".to_owned())
 }
 
 /// The time from `now` until `end`; zero if that has passed.

@@ -26,7 +26,7 @@ pub(in crate::cli) struct ClientSettings(Properties);
 pub(in crate::cli) fn read_text(path: &Path) -> anyhow::Result<String> {
     let name = path.display();
     let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-    decode_text(&content).with_context(|| format!("{name} is not a text file"))
+    decode_text(&content).with_context(|| format!("{name} is not a text file in UTF-8"))
 }
 
 /// The names and values in a properties file, for a request. Errors: it has lines of PEM, which would be logged and stored as names.

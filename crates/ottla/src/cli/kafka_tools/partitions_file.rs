@@ -97,7 +97,7 @@ impl ListedPartition {
 pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
     let name = path.display();
     let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-    let text = decode_text(&content).with_context(|| format!("{name} is not a text file"))?;
+    let text = decode_text(&content).with_context(|| format!("{name} is not a text file in UTF-8"))?;
     // Kafka's tools ignore unknown fields, so this is no error.
     if let Err(misspelt) = check_names(&serde_json::from_str(&text).unwrap_or_default(), FIELDS) {
         tell(format_args!("WARN {name}: ignoring {misspelt}"));

@@ -28,7 +28,7 @@ pub(super) fn read(path: &Path, bytes_max: u64) -> anyhow::Result<String> {
     let mut bytes = Vec::new();
     reader.take(bytes_max + 1).read_to_end(&mut bytes).with_context(|| format!("read {name}"))?;
     check_size(bytes.len() as u64)?;
-    let text = decode_text(&bytes).with_context(|| format!("{name} is not a text file"))?;
+    let text = decode_text(&bytes).with_context(|| format!("{name} is not a text file in UTF-8"))?;
     if str::from_utf8(&bytes).is_err() {
         check_strings(&text).with_context(|| name.to_string())?;
     }

@@ -51,7 +51,7 @@ pub use directory::anonymous::AnonymousDirectory;
 pub use directory::disk_space::{DiskSpace, FullDisk};
 pub use directory::folders::PartitionFolders;
 pub use directory::health::{DirectoryHealth, FailureListener, FullDiskListener};
-pub use directory::lock::LockedDirectory;
+pub use directory::lock::{LockedDirectory, UnopenedDirectory};
 pub use directory::lock::LogDirectoryOptions;
 pub use directory::removal::{KeptFiles, remove_log_folder};
 pub use directory::restored_log::{RestoreKey, RestoredLog};

@@ -10,8 +10,7 @@ use super::quorum_monitor::QuorumStatus;
 use crate::logs::DirectoryLogs;
 use crate::name_monitor::NameMonitor;
 
-const STARTING: &str =
-    "the node is starting: it is loading its logs or, in a cluster, waiting for a majority of the controllers";
+const STARTING: &str = "the node is starting: it is loading its logs or, in a cluster, waiting for a majority of the controllers, and logs why";
 
 /// The state of a node. As JSON, the body of `/healthz`.
 #[derive(Debug, PartialEq, Eq, Serialize)]

@@ -199,6 +199,10 @@ impl Puller {
             None if active_offset.is_some_and(|active| active.metadata_offset > image.metadata_offset) => {
                 Err(FeedFailure::Source(format!("the metadata of node {} is lagging", self.source)))
             }
+            // A voter that still runs an older release is shut out, and never gets the migration.
+            None if image.needs_migration() => {
+                Err(FeedFailure::Source(format!("the metadata of node {} is not migrated", self.source)))
+            }
             None => Ok(()),
         }
     }

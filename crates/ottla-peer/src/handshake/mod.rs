@@ -147,7 +147,7 @@ impl Pair<'_> {
             let (old_max, new_min) = (old.versions.end(), new.versions.start());
             format!(
                 "{old_name} supports the inter-node protocol up to version {old_max}, but {new_name} requires at least version \
-                 {new_min}: upgrade {old_name}"
+                 {new_min}: read upgrades.md before you upgrade {old_name}"
             )
         }))
     }

@@ -88,7 +88,8 @@ fn check_refusal(sentence: &str, change: impl FnOnce(&mut HandshakeRequest, &mut
 #[test]
 fn a_node_that_is_too_old_is_named() {
     check_refusal(
-        "node 1 supports the inter-node protocol up to version 2, but node 2 requires at least version 3: upgrade node 1",
+        "node 1 supports the inter-node protocol up to version 2, but node 2 requires at least version 3: read upgrades.md \
+         before you upgrade node 1",
         |_, called| called.identity.versions = 3..=4,
     );
 }

@@ -68,11 +68,6 @@ impl LockedDirectory {
         Ok(LockedDirectory { disk, path, node_id, ballast_bytes, properties, lock })
     }
 
-    /// True if the directory at `path` belongs to a cluster. Writes nothing.
-    pub fn has_cluster(disk: &dyn Disk, path: &Path) -> bool {
-        matches!(read_meta_properties(disk, path), Ok(Some(_)))
-    }
-
     /// The directory's path.
     pub fn path(&self) -> &Path {
         &self.path
@@ -91,6 +86,24 @@ impl LockedDirectory {
     /// Lists the partitions' folders.
     pub fn folders(&self) -> disk::Result<PartitionFolders> {
         list_folders(&*self.disk, &self.path)
+    }
+}
+
+/// What a log directory of a cluster tells without being locked.
+#[derive(Clone, Debug)]
+pub struct UnopenedDirectory {
+    /// Its `meta.properties`.
+    pub properties: MetaProperties,
+    /// True if a release before 0.6 can start on it.
+    pub admits_older_releases: bool,
+}
+
+impl UnopenedDirectory {
+    /// Reads the log directory of node `node_id` at `path`; `None` if it is new. Unlike a lock, this changes no file.
+    pub fn read(disk: &dyn Disk, path: &Path, node_id: BrokerId) -> Result<Option<UnopenedDirectory>, OpenError> {
+        let Some(properties) = read_identity(disk, path, node_id)? else { return Ok(None) };
+        let admits_older_releases = matches!(fence::read(disk, path), Ok(Some(fence)) if !fence.is_closed);
+        Ok(Some(UnopenedDirectory { properties, admits_older_releases }))
     }
 }
 

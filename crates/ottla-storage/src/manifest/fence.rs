@@ -25,6 +25,8 @@ const JOURNAL: &str = " journal=";
 pub(crate) struct Fence {
     /// True if a release without manifests has written it.
     pub(crate) is_of_older_release: bool,
+    /// True if those releases reject it.
+    pub(crate) is_closed: bool,
     /// The manifest has it too. This one counts only without that.
     pub(crate) start_counter: u64,
     pub(crate) journal: Option<u64>,
@@ -52,12 +54,13 @@ pub(crate) fn journal_text(id: u64) -> String {
 }
 
 fn decode(text: &str) -> Option<Fence> {
-    let is_of_older_release = !text.contains(CLOSED) && !text.starts_with('+');
+    let is_closed = text.contains(CLOSED);
+    let is_of_older_release = !is_closed && !text.starts_with('+');
     let journal = match text.split_once(JOURNAL) {
         Some((_, rest)) => Some(u64::from_str_radix(rest.split_once(':')?.0, 16).ok()?),
         None => None,
     };
 
     let start_counter = text.split_whitespace().next()?.parse().ok().filter(|counter| *counter < u64::MAX)?;
-    Some(Fence { is_of_older_release, start_counter, journal })
+    Some(Fence { is_of_older_release, is_closed, start_counter, journal })
 }

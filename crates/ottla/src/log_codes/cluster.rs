@@ -58,10 +58,10 @@ pub(super) const CODES: &[Explanation] = &[
     },
     Explanation {
         code: "full-stop-required",
-        meaning: "The cluster has run a release before 0.6, or 0.6 without its `ottla cluster upgrade`, so it cannot be \
-                  upgraded node by node. This node has changed none of its data, and waits for a majority of the voters.",
+        meaning: "The cluster is too old to be upgraded node by node. It has run a release before 0.6, or 0.6 without its \
+                  `ottla cluster upgrade`. This node has changed no stored data, and waits for a majority of the voters.",
         remedy: "Stop all nodes, and start them all with this release. There is no way back from that. Or start this \
-                 node with its former release again.",
+                 node with the release of the others, on empty log directories if it is new.",
         page: Some("operating/upgrades.md#older-data"),
     },
     Explanation {

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -127,20 +128,21 @@ pub async fn join_quorum(
     }
 }
 
-/// The nodes among `voters` that pass a handshake now, at a `configured` address or at the one in the metadata. This node is one.
+/// The nodes among `voters` that pass a handshake now, at a `configured` address or at the one in the metadata, with the versions that
+/// they offer. This node is one.
 pub async fn meet_voters(
     connections: &Connections,
     node: &LocalNode,
     configured: &[ConfiguredVoter],
     voters: &BTreeSet<BrokerId>,
-) -> BTreeSet<BrokerId> {
+) -> BTreeMap<BrokerId, RangeInclusive<i16>> {
     let registered = |id: &BrokerId| Some(ConfiguredVoter { node_id: Some(*id), endpoint: connections.address(*id)? });
     let mut addresses = configured.to_vec();
     addresses.extend(voters.iter().filter_map(registered).filter(|voter| !configured.contains(voter)));
 
     let answers = join_all(addresses.iter().map(|voter| ask(connections, node, voter))).await;
-    let met = answers.into_iter().flatten().filter_map(|(_, answer)| Some(answer.ok()?.node_id));
-    met.chain([node.identity().node_id]).filter(|id| voters.contains(id)).collect()
+    let met = answers.into_iter().flatten().filter_map(|(_, answer)| answer.ok()).chain([node.identity().clone()]);
+    met.filter(|met| voters.contains(&met.node_id)).map(|met| (met.node_id, met.versions)).collect()
 }
 
 /// The `voters` that go on from metadata that `node` has an older state of: the quorum was recovered without it.

@@ -1,5 +1,7 @@
 //! An operator upgrades a running cluster node by node, although its release is too old for that.
 
+use std::process::Command;
+
 use anyhow::Result;
 use e2e::{TOPIC, under_librdkafka_load};
 use testkit::{Cluster, ClusterPlan, build, wait};
@@ -41,6 +43,44 @@ fn one_new_node_changes_nothing_and_a_majority_keeps_the_old_one_out() -> Result
     let error = node.start().expect_err("there is no way back");
     assert!(format!("{error:#}").contains(".start_counter"), "{error:#}");
     Ok(())
+}
+
+#[test]
+#[ignore = "builds an earlier release: cargo xtask soak full-stop"]
+fn a_broker_starts_although_the_first_voter_was_forgotten() -> Result<()> {
+    let mut cluster = ClusterPlan::dedicated(1, 3).binary(&build::outdated_binary()?).start()?;
+    let broker = cluster.broker_ids().next().expect("it has one");
+    let upgraded_voters = Vec::from_iter(cluster.ids().filter(|id| *id != broker).skip(1));
+
+    for id in [broker].into_iter().chain(upgraded_voters) {
+        cluster.node(id).stop()?;
+        cluster.node(id).upgrade();
+        cluster.node(id).spawn()?;
+        if id == broker {
+            cluster.node(id).wait_for_log(FULL_STOP_REQUIRED);
+        }
+    }
+
+    cluster.node(broker).wait_until_ready()
+}
+
+#[test]
+#[ignore = "builds earlier releases: cargo xtask soak full-stop"]
+fn a_voter_that_has_missed_the_upgrade_of_the_features_needs_no_full_stop() -> Result<()> {
+    let released = build::released_binary()?;
+    let mut cluster = ClusterPlan::combined(3).binary(&build::outdated_binary()?).start()?;
+    for id in cluster.ids() {
+        cluster.node(id).stop()?;
+        cluster.node(id).downgrade(&released);
+        cluster.node(id).start()?;
+    }
+    cluster.node(3).stop()?;
+    let mut upgrade = Command::new(&released);
+    upgrade.args(["cluster", "upgrade", "--yes", "--bootstrap-server", &cluster.node(1).bootstrap()]);
+    assert!(upgrade.status()?.success());
+
+    cluster.node(3).upgrade();
+    cluster.node(3).start()
 }
 
 fn try_one_node(cluster: &mut Cluster) -> Result<()> {

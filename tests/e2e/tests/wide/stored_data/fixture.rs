@@ -97,6 +97,11 @@ impl Fixture {
         Launcher::default().settings(&self.settings).settings(bucket)
     }
 
+    /// The address at which other nodes reach the voter `id`.
+    pub(super) fn controller(&self, id: u8) -> String {
+        format!("127.0.0.1:{}", self.base_port + u16::from(id) + CONTROLLER_PORT_STEP)
+    }
+
     /// The node `id` at its own addresses, which only a test in its own network may use. It logs JSON.
     pub(super) fn member(&self, id: u8) -> Result<Launcher> {
         let port = |id: u8| self.base_port + u16::from(id);
@@ -106,7 +111,7 @@ impl Fixture {
             return Ok(launcher);
         }
 
-        let controller = |id| format!("127.0.0.1:{}", port(id) + CONTROLLER_PORT_STEP);
+        let controller = |id| self.controller(id);
         let launcher = launcher
             .setting("node.id", id)
             .setting("controller.listener.names", "CONTROLLER")

@@ -45,7 +45,7 @@ fixtures! {
     a_stopped_node_that_0_5_has_not_upgraded_opens: "0.5", "node-inherited-stopped", together;
     a_killed_node_of_0_5_with_a_bucket_opens_after_interrupted_starts: "0.5", "bucket-killed", with_interruptions;
     a_stopped_cluster_of_0_5_waits_for_a_majority: "0.5", "cluster-stopped", one_by_one;
-    a_killed_cluster_that_0_5_has_upgraded_opens: "0.5", "cluster-inherited-upgraded-killed", together;
+    a_killed_cluster_that_0_5_has_upgraded_opens_with_its_first_voter_list: "0.5", "cluster-inherited-upgraded-killed", as_grown;
 
     a_killed_node_that_0_6_has_not_upgraded_opens_after_a_power_cut: "0.6", "node-inherited-killed", after_power_cut;
     a_stopped_node_of_0_6_with_a_bucket_opens: "0.6", "bucket-stopped", together;
@@ -132,6 +132,13 @@ fn restores_whole(fixture: &mut Fixture) -> Result<()> {
 
 fn together(fixture: &mut Fixture) -> Result<Vec<Broker>> {
     fixture.node_ids().map(|id| fixture.member(id)?.spawn()).collect()
+}
+
+/// Node 1 has the configuration of a sole voter to which the others were added.
+fn as_grown(fixture: &mut Fixture) -> Result<Vec<Broker>> {
+    let first = fixture.member(1)?.setting("controller.quorum.voters", format!("1@{}", fixture.controller(1)));
+    let others = fixture.node_ids().skip(1).map(|id| fixture.member(id)?.spawn());
+    [first.spawn()].into_iter().chain(others).collect()
 }
 
 fn elsewhere(fixture: &mut Fixture) -> Result<Vec<Broker>> {

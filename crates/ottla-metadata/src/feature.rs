@@ -46,6 +46,10 @@ pub const QUEUE_STATE_TOPIC: &str = "__queue_state";
 /// [`Image::registry_topic`](crate::Image::registry_topic). Clients do not see it.
 pub(crate) const REGISTRY_TOPIC_FEATURE: &str = "ottla.registry.topic";
 
+/// The feature that is set while deletion is paused only because of the migration: see
+/// [`Image::may_be_outdated`](crate::Image::may_be_outdated). Clients do not see it.
+pub(crate) const MIGRATION_PAUSE_FEATURE: &str = "ottla.migration.pause";
+
 /// The lowest [level of records](crate::Image::record_level) on which this version runs.
 pub(crate) const RECORD_LEVEL_MIN: i16 = 4;
 

@@ -94,7 +94,7 @@ async fn load(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) -> StateLease {
 
 /// Only the replicas that have had a loss report it. Under a new one, retention would not wait for the lost queues.
 async fn pause_deletion(host: &Queues) {
-    if host.cluster.image().is_deletion_paused() {
+    if host.cluster.image().may_be_outdated() {
         return;
     }
     let changes = vec![ConfigChange { name: DELETION_PAUSED.to_owned(), value: Some(true.to_string()) }];

@@ -17,7 +17,7 @@ pub(super) async fn find(reports: &Reports) -> Doubts {
     let of_queues = unavailable(reports, &image, QUEUE_STATE, |it| coordinators.queue_states.of_partition(it).is_ok());
 
     Doubts {
-        is_deletion_paused: image.is_deletion_paused(),
+        is_deletion_paused: image.may_be_outdated(),
         partition_with_loss,
         unavailable_partition: of_groups.or(of_queues),
     }

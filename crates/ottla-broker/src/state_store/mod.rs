@@ -146,7 +146,7 @@ impl StateStore {
                 None => {
                     // Topics may have been deleted while the shard had no leader. After an error, the next load tries
                     // again. After a recovery, a missing topic may only be forgotten, and may be adopted.
-                    if !image.is_deletion_paused() {
+                    if !image.may_be_outdated() {
                         let _ = shard.sweep(image.metadata_offset, |id| may_have_state(&image, id), now.wall);
                     }
                     let leader_epoch = LeaderEpoch(call.leader_epoch);

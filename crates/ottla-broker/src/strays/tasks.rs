@@ -91,7 +91,7 @@ impl Strays {
         let image = self.cluster.image();
         match image.partition(target.topic_id, target.partition) {
             // An offline one waits for a newer replica.
-            Some(partition) => partition.leader.is_none() && !(image.is_deletion_paused() && stray.is_forgotten()),
+            Some(partition) => partition.leader.is_none() && !(image.may_be_outdated() && stray.is_forgotten()),
             // A deletion has taken the positions of its readers along.
             None => !stray.is_forgotten(),
         }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::election::Change;
+use super::migrate::end_migration_pause;
 use super::settings::write_caching;
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, registry};
-use crate::{ConfigRecord, ConfigResource, Error, Image, Record, Topic};
+use crate::{ConfigRecord, ConfigResource, DELETION_PAUSED, Error, Image, Record, Topic};
 
 /// The most groups that have settings, and the most bytes of all their settings. A group need not exist to have some, and keeps them when
 /// it is deleted, so nothing else bounds them.
@@ -97,7 +98,11 @@ fn alter_resource(context: &Context<'_>, change: &ResourceChange) -> Result<Vec<
         let ConfigChange { name, value } = config.clone();
         Record::Config(ConfigRecord { resource: change.resource.clone(), name, value })
     };
-    Ok(change.changes.iter().filter(differs).map(record).collect())
+    let mut records = Vec::from_iter(change.changes.iter().filter(differs).map(record));
+    if change.resource == ConfigResource::ClusterDefault && change.changes.iter().any(|it| it.name == DELETION_PAUSED) {
+        records.extend(end_migration_pause(context.image));
+    }
+    Ok(records)
 }
 
 /// The room that the settings of groups take.

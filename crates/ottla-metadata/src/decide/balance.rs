@@ -77,7 +77,7 @@ impl Decide for Balance {
 
 fn start(context: &Context<'_>, moves: &[BalancingMove]) -> Option<Vec<Record>> {
     let image = context.image;
-    if image.is_deletion_paused() || image.count_reassignments() > 0 {
+    if image.may_be_outdated() || image.count_reassignments() > 0 {
         return None;
     }
 

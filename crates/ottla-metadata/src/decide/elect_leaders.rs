@@ -7,9 +7,9 @@ use ottla_base::{PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::election::{Change, ElectionWait};
-use super::recovery::cluster_setting;
+use super::recovery::pause_deletion;
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
-use crate::{DELETION_PAUSED, Error, Image, LeaderRecoveryState, Partition, QUEUE_STATE_TOPIC, Record, Topic};
+use crate::{Error, Image, LeaderRecoveryState, Partition, QUEUE_STATE_TOPIC, Record, Topic};
 
 /// The reason for an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +87,7 @@ impl Decide for ElectLeaders {
 
         // Retention would not wait for the jobs of a queue that the new leader does not know.
         if self.reason == ElectionReason::Unclean && records.iter().any(|it| may_lose_queues(context.image, it)) {
-            records.push(cluster_setting(DELETION_PAUSED, true));
+            records.extend(pause_deletion(context.image));
         }
         Decision { records, response }
     }

@@ -9,7 +9,7 @@ use ottla_base::BrokerId;
 use super::levels::feature_level;
 use super::recovery::cluster_setting;
 use super::{Context, Decide, Decision};
-use crate::feature::{FOUNDING_FEATURE, RECORD_LEVEL_MIN, oldest_levels};
+use crate::feature::{FOUNDING_FEATURE, MIGRATION_PAUSE_FEATURE, RECORD_LEVEL_MIN, oldest_levels};
 use crate::{Broker, ConfigResource, DELETION_PAUSED, Image, LevelRanges, METADATA_FEATURE, Record};
 
 /// The entry among a broker's dropped defaults by which 0.5 and 0.6 note records from the time before defaults were stored.
@@ -29,11 +29,14 @@ impl Decide for Migrate {
 
         // Before level 4 no defaults were stored, so nothing would notice a retention line that is lost in the upgrade.
         let has_unknown_defaults = image.record_level() < 4 || !unmarked.is_empty();
-        let pause =
-            (has_unknown_defaults && !is_retention_stated(image)).then(|| cluster_setting(DELETION_PAUSED, true));
+        let needs_pause = has_unknown_defaults && !is_retention_stated(image) && !image.is_deletion_paused();
 
-        let levels = missing_levels(image).map(|(name, level)| feature_level(name, level));
-        Decision { records: levels.chain(unmarked).chain(pause).collect(), response: () }
+        let mut records = Vec::from_iter(missing_levels(image).map(|(name, level)| feature_level(name, level)));
+        records.extend(unmarked);
+        if needs_pause {
+            records.extend([cluster_setting(DELETION_PAUSED, true), feature_level(MIGRATION_PAUSE_FEATURE, 1)]);
+        }
+        Decision { records, response: () }
     }
 }
 
@@ -51,6 +54,11 @@ impl Image {
         let mut stated = as_broker.into_iter().chain(as_controller).filter(|features| !features.is_empty()).peekable();
         stated.peek().is_some() && !stated.any(supports_oldest_levels)
     }
+}
+
+/// The record with which the migration's pause ends, or becomes an ordinary one.
+pub(super) fn end_migration_pause(image: &Image) -> Option<Record> {
+    image.features.contains_key(MIGRATION_PAUSE_FEATURE).then(|| feature_level(MIGRATION_PAUSE_FEATURE, 0))
 }
 
 fn missing_levels(image: &Image) -> impl Iterator<Item = (&'static str, i16)> {
@@ -80,9 +88,14 @@ fn is_retention_stated(image: &Image) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use ottla_base::Timestamp;
+
     use super::*;
     use crate::testing::{Cluster, new_topic};
-    use crate::{BACKUP_FEATURE, Bootstrap, Defaults, DeletionDefaults, NewTopic, RegisterBroker, supported_features};
+    use crate::{
+        AlterConfigs, BACKUP_FEATURE, Bootstrap, ConfigChange, Defaults, DeletionDefaults, NewTopic, RegisterBroker,
+        ResourceChange, RestoreCluster, supported_features,
+    };
 
     /// A cluster with a broker and a topic, as a release has left it whose metadata had `level` and no other features.
     fn stored(level: i16, topic: NewTopic) -> Cluster {
@@ -112,6 +125,29 @@ mod tests {
             resume(&mut cluster);
             assert_eq!(cluster.decide(&Migrate).records, []);
         }
+    }
+
+    #[test]
+    fn the_pause_casts_no_doubt_on_the_metadata_until_it_has_another_reason() {
+        let set = |value: Option<&str>| {
+            let changes = vec![ConfigChange { name: DELETION_PAUSED.to_owned(), value: value.map(str::to_owned) }];
+            let resources = vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes, based_on: None }];
+            AlterConfigs { resources, validate_only: false }
+        };
+        let migrated = || {
+            let mut cluster = stored(3, new_topic("t", 1, 1));
+            cluster.submit_locally(&Migrate);
+            cluster
+        };
+        assert!(!migrated().through_snapshot().may_be_outdated());
+
+        let [mut restored, mut paused_again, mut resumed] = [(); 3].map(|()| migrated());
+        restored.submit(&RestoreCluster { now: Timestamp(1_800_000_000_000) });
+        paused_again.submit(&set(Some("true")));
+        resumed.submit(&set(None));
+
+        assert!(restored.image.may_be_outdated() && paused_again.image.may_be_outdated());
+        assert_eq!(end_migration_pause(&resumed.image), None);
     }
 
     #[test]

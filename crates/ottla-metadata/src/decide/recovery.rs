@@ -4,6 +4,7 @@ use ottla_base::{BrokerId, Generation, LeaderEpoch, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::levels::new_generation;
+use super::migrate::end_migration_pause;
 use super::skipped_ids::{skip_epochs, skip_logged_epoch, skip_producer_id, skip_schema_id};
 use super::{Context, Decide, Decision};
 use crate::image::RECOVERED_AT;
@@ -148,12 +149,12 @@ fn recovered_starts(starts: &[SeenStart]) -> Record {
 fn after_rollback(context: &Context<'_>, now: Timestamp, change: impl Fn(Partition) -> Partition) -> Vec<Record> {
     let Context { image, entropy, .. } = *context;
     let next_producer_id = skip_producer_id(image.next_producer_id, now, entropy);
-    let mut records = vec![
-        cluster_setting(DELETION_PAUSED, true),
+    let mut records = pause_deletion(image);
+    records.extend([
         cluster_setting(RECOVERED_AT, now.0.max(0)),
         cluster_setting(SCHEMA_ID_MIN, skip_schema_id(image.schema_id_min(), now, entropy)),
         Record::ProducerIds(ProducerIdsRecord { next_producer_id }),
-    ];
+    ]);
 
     for topic in image.topics.iter() {
         for (partition, state) in topic.indexed_partitions() {
@@ -167,6 +168,11 @@ fn after_rollback(context: &Context<'_>, now: Timestamp, change: impl Fn(Partiti
         records.push(Record::Mirror(Mirror { state: MirrorState::Paused, ..Mirror::clone(mirror) }.into()));
     }
     records
+}
+
+/// The records that pause deletion because something may have been lost.
+pub(super) fn pause_deletion(image: &Image) -> Vec<Record> {
+    [cluster_setting(DELETION_PAUSED, true)].into_iter().chain(end_migration_pause(image)).collect()
 }
 
 pub(super) fn cluster_setting(name: &str, value: impl ToString) -> Record {

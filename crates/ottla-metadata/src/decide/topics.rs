@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::missing_replicas::wanted_replicas;
 use super::placement::{Placer, check_assignment};
-use super::recovery::cluster_setting;
+use super::recovery::pause_deletion;
 use super::settings::{num_partitions, replication_factor, write_caching};
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, cordons, registry};
 use crate::image::metric_name;
 use crate::{
-    ConfigRecord, ConfigResource, DELETION_PAUSED, Defaults, Error, Image, InvalidAssignment, QUEUE_STATE_TOPIC,
-    Record, RemoveTopicRecord, Topic, TopicRecord,
+    ConfigRecord, ConfigResource, Defaults, Error, Image, InvalidAssignment, QUEUE_STATE_TOPIC, Record,
+    RemoveTopicRecord, Topic, TopicRecord,
 };
 
 /// Creates topics. Each succeeds or fails by itself.
@@ -283,7 +283,7 @@ impl Decide for DeleteTopics {
 
         // Retention would not wait for the jobs of the queues that are lost with it.
         if response.iter().flatten().any(|topic| topic.name.as_str() == QUEUE_STATE_TOPIC) {
-            records.push(cluster_setting(DELETION_PAUSED, true));
+            records.extend(pause_deletion(context.image));
         }
         Decision { records, response }
     }

@@ -28,7 +28,7 @@ pub use history::{HistoryPosition, Relation};
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 
-use crate::feature::{FOUNDING_FEATURE, REGISTRY_TOPIC_FEATURE, newest_levels};
+use crate::feature::{FOUNDING_FEATURE, MIGRATION_PAUSE_FEATURE, REGISTRY_TOPIC_FEATURE, newest_levels};
 use crate::{
     ClientQuotas, ConfigResource, FragmentRecord, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS, Mirrors,
     REGISTRY_TOPIC, RegisterControllerRecord, TermRecord,
@@ -160,6 +160,11 @@ impl Image {
         self.cluster_setting(DELETION_PAUSED).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
+    /// True while deletion is paused because metadata or the state of queues may have been lost. The migration's pause has lost nothing.
+    pub fn may_be_outdated(&self) -> bool {
+        self.is_deletion_paused() && !self.features.contains_key(MIGRATION_PAUSE_FEATURE)
+    }
+
     /// The topics whose deletion waits for an operator since a failover, each with the time of that. O(topics).
     pub fn topics_with_paused_deletion(&self) -> impl Iterator<Item = (&Arc<Topic>, Timestamp)> {
         self.topics
@@ -171,7 +176,7 @@ impl Image {
     /// True while the queues in a topic may lack settings, so that no default may skip or drop a job.
     pub fn may_lack_queue_settings(&self, topic_id: TopicId) -> bool {
         let is_paused = |topic: &Arc<Topic>| topic.deletion_paused_at().is_some() && topic.keeps_unfinished_jobs();
-        self.is_deletion_paused() || self.topics.by_id(topic_id).is_some_and(is_paused)
+        self.may_be_outdated() || self.topics.by_id(topic_id).is_some_and(is_paused)
     }
 
     /// The lowest id that a new schema may get.

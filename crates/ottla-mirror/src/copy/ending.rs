@@ -118,7 +118,7 @@ async fn append_missing_markers(context: &Context, replicas: &Replicas, markers:
 /// earlier promotion, after which clients had written.
 fn may_be_short(image: &Image, id: PartitionId) -> bool {
     let state = image.topics.by_id(id.topic_id).and_then(|topic| topic.mirror_state());
-    state == Some(TopicState::Stopping(Ending::Failover)) || image.is_deletion_paused()
+    state == Some(TopicState::Stopping(Ending::Failover)) || image.may_be_outdated()
 }
 
 fn is_replicated(replica: &Partition, marker: &MirrorEnd) -> bool {

@@ -105,7 +105,7 @@ impl Balancer {
         if !settings.replication.auto_balance_enable {
             return Ok(Balance { action: BalanceAction::Cancel, status: None });
         }
-        if image.is_deletion_paused() {
+        if image.may_be_outdated() {
             return Ok(cancel("rests while deletion is paused".to_owned()));
         }
         if image.balancing_moves().next().is_some() {

@@ -196,7 +196,7 @@ impl MetadataPublisher {
                     return;
                 },
             }
-            if quorum.has_missed_recovery() || quorum.image().is_deletion_paused() {
+            if quorum.has_missed_recovery() || quorum.image().may_be_outdated() {
                 self.store.logs.all().iter().for_each(|logs| logs.distrust_metadata());
             }
             let (mut regained_seen, mut retry_at) = (0, timer::now() + RETRY_INTERVAL);

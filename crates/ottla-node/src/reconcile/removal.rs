@@ -46,7 +46,7 @@ impl Disposal {
         let Some(recorded) = recorded else { return Disposal::SetAside(StrayReason::Forgotten) };
         let Some(newer) = newer else { return Disposal::Delete(DeletionReason::TopicDeleted(recorded)) };
         // An adoption copies nothing from here.
-        if is_adoption(older, newer) || image.is_deletion_paused() {
+        if is_adoption(older, newer) || image.may_be_outdated() {
             return Disposal::SetAside(StrayReason::Reassigned);
         }
         let was_in_sync = older.isr.contains(&broker_id);

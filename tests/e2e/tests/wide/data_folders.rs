@@ -114,7 +114,7 @@ fn records_that_were_deleted_in_format_7_are_no_loss() -> anyhow::Result<()> {
 }
 
 #[test]
-fn a_single_node_with_old_data_serves_share_groups_without_an_upgrade_of_features() -> anyhow::Result<()> {
+fn a_single_node_with_old_data_begins_a_new_share_group_at_the_end_although_deletion_is_paused() -> anyhow::Result<()> {
     let folder = unpack(1);
     let broker = Launcher::default().data_dir(&folder.path().join("data")).start()?;
     let mut worker = ShareSession::connect(broker.address(), "orders", 0)?;

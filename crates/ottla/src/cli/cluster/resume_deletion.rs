@@ -79,7 +79,8 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, force, connect, output }: &Resu
         if *dry_run {
             return output.show(&report, &format_args!("{report}deletion is still paused\n"));
         }
-        if is_paused && !force {
+        // The pause after an upgrade casts no doubt: nothing was lost.
+        if is_paused && !force && (!report.paused_topics.is_empty() || admin.doubt_about_readers().await?.is_some()) {
             check_queues(&report.preview)?;
             if let Some(problem) = report.preview.forgotten_records.first() {
                 bail!("{problem}, or pass --force to have consumers skip them");

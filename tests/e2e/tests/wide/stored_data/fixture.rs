@@ -73,9 +73,9 @@ impl Fixture {
         1..=if self.is("cluster") { 4 } else { 1 }
     }
 
-    /// Removes the line that keeps records for ever from the nodes' configuration.
-    pub(super) fn lose_retention_line(&mut self) {
-        self.settings.retain(|line| !line.starts_with("log.retention."));
+    /// Removes the lines that begin with `name` from the nodes' configuration.
+    pub(super) fn lose_setting(&mut self, name: &str) {
+        self.settings.retain(|line| !line.starts_with(name));
     }
 
     /// Gives all nodes other addresses than the recorded ones.

@@ -67,7 +67,7 @@ fn a_bucket_of_0_6_is_restored_whole() {
 #[test]
 fn a_retention_line_that_is_lost_in_the_upgrade_deletes_nothing_until_deletion_is_resumed() -> Result<()> {
     let mut fixture = Fixture::unpack("0.3", "node-stopped")?;
-    fixture.lose_retention_line();
+    fixture.lose_setting("log.retention.");
     let mut node = fixture.launcher(1).setting("log.retention.check.interval.ms", 1).start()?;
     let bootstrap = node.bootstrap();
     let ancient = || ottla(&bootstrap, "consume ancient --exit", "").expect("it is read");
@@ -91,7 +91,7 @@ fn with_fixture(release: &'static str, name: &'static str, test: impl FnOnce(&mu
 fn opens_whole(fixture: &mut Fixture, start: fn(&mut Fixture) -> Result<Vec<Broker>>) -> Result<()> {
     // The cluster's own retention makes that harmless.
     if fixture.is("confirmed") {
-        fixture.lose_retention_line();
+        fixture.lose_setting("log.retention.");
     }
     let mut nodes = start(fixture)?;
     nodes.iter_mut().try_for_each(Broker::wait_until_ready)?;
@@ -136,6 +136,7 @@ fn together(fixture: &mut Fixture) -> Result<Vec<Broker>> {
 
 /// Node 1 has the configuration of a sole voter to which the others were added.
 fn as_grown(fixture: &mut Fixture) -> Result<Vec<Broker>> {
+    fixture.lose_setting("default.replication.factor");
     let first = fixture.member(1)?.setting("controller.quorum.voters", format!("1@{}", fixture.controller(1)));
     let others = fixture.node_ids().skip(1).map(|id| fixture.member(id)?.spawn());
     [first.spawn()].into_iter().chain(others).collect()

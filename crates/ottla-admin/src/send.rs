@@ -112,7 +112,7 @@ const _: fn(&Admin, &QueueName, &ReadLimits) = |admin, name, limits| {
         admin.dead_jobs(name, None, 1, 1, limits).await?;
         admin.redrive_one(name, LetterId { partition: 0, offset: 0 }, limits, Timestamp(0)).await?;
         admin.redrive_all(name, limits, Timestamp(0)).await?;
-        admin.remove_dead_job(name, LetterId { partition: 0, offset: 0 }, limits).await?;
+        admin.remove_dead_job(name, LetterId { partition: 0, offset: 0 }).await?;
         admin.purge_dead_jobs(name).await?;
         admin.delete_queue(&admin.plan_queue_deletion(name, false).await?).await?;
         admin.delete_share_offsets("", &[]).await.map(drop)

@@ -79,7 +79,7 @@ pub use metrics::request_errors::RequestErrors;
 pub use metrics::request_times::RequestTimes;
 pub use node_coordinators::Coordinators;
 pub use partitions::Partitions;
-pub use queues::{Queues, load_job_queues};
+pub use queues::{Queues, delete_places, load_job_queues};
 pub use quotas::{QuotaMetrics, Quotas, admit_login};
 pub use reports::{Lags, Readers, Reports, keep_history, lags_within, redis_groups_within};
 pub use streams::{StreamClient, UnknownOutcome};

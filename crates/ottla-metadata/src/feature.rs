@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use ottla_base::CollectMap as _;
 use serde::{Deserialize, Serialize};
 
+use crate::Image;
+
 /// The levels of a feature that a version of Ottla supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LevelRange {
@@ -36,6 +38,9 @@ pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 /// The feature of the backup in a bucket. Level 4 has changes that take several entries of the log, as a large restore does.
 pub const BACKUP_FEATURE: &str = "ottla.backup.version";
 
+/// The feature of queues. At level 4 they alone know their dead jobs.
+const QUEUE_FEATURE: &str = "ottla.queue.version";
+
 /// The name of the schema registry's topic.
 pub const REGISTRY_TOPIC: &str = "__schemas";
 
@@ -62,7 +67,7 @@ const FEATURES: [(&str, i16, i16); 9] = [
     (TRANSACTION_FEATURE, 2, 2),
     (BACKUP_FEATURE, 3, 4),
     (MIRROR_FEATURE, 1, 2),
-    ("ottla.queue.version", 3, 3),
+    (QUEUE_FEATURE, 3, 4),
     ("ottla.registry.version", 1, 1),
     ("ottla.storage.version", 1, 1),
 ];
@@ -71,6 +76,19 @@ impl LevelRange {
     /// Returns true if the range has `level`.
     pub fn contains(self, level: i16) -> bool {
         (self.min..=self.max).contains(&level)
+    }
+}
+
+impl Image {
+    /// True once no node can return that keeps a second ledger of dead jobs, in the consumer group `GROUP.redrive`.
+    pub fn has_one_ledger(&self) -> bool {
+        self.feature_level(QUEUE_FEATURE) >= 4
+    }
+
+    /// True if no broker keeps that ledger now, so that queues can take its letters over.
+    pub fn may_adopt_letters(&self) -> bool {
+        let supports = |features: &LevelRanges| features.get(QUEUE_FEATURE).is_some_and(|levels| levels.contains(4));
+        self.has_one_ledger() || self.brokers.iter().all(|broker| supports(&broker.features))
     }
 }
 

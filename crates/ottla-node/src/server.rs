@@ -73,6 +73,7 @@ pub(crate) fn start(
     context.scope.spawn(broker.quotas.follow_metadata());
     context.scope.spawn(broker.registry.clone().protect_ids());
     context.scope.spawn(ottla_broker::load_job_queues(broker.queues.clone()));
+    context.scope.spawn(ottla_broker::delete_places(broker.queues.clone()));
     replication.scope.spawn(ottla_broker::tend_queues(broker.share_groups.clone()));
     for thread in &*replication.threads {
         thread.spawn(ottla_broker::end_transactions(broker.transactions.clone()));

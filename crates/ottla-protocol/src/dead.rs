@@ -29,7 +29,7 @@ pub enum DeadAction {
 pub struct Tally {
     /// The partition of the dead-letter topic that has their letters.
     pub partition: PartitionIndex,
-    /// The offset there from which the queue has tracked its letters. For earlier ones, the [`Place`](crate::redrive::Place) decides.
+    /// The offset there from which the queue has tracked its letters. Only nodes of the previous release read it.
     pub tracked_from: Offset,
     /// The offset of the oldest letter whose job is dead.
     pub oldest: Option<Offset>,
@@ -59,10 +59,4 @@ impl Keep {
         let lowest = |one: Option<u64>, other| one.into_iter().chain(other).min();
         Keep { count: lowest(self.count, other.count), age_ms: lowest(self.age_ms, other.age_ms) }
     }
-}
-
-/// The offset in `partition` of a dead-letter topic from which one of the queues with `tallies` has tracked its letters.
-pub fn tracked_from<'a>(tallies: impl IntoIterator<Item = &'a Tally>, partition: i32) -> Option<i64> {
-    let of_partition = tallies.into_iter().filter(|tally| tally.partition.0 == partition);
-    of_partition.map(|tally| tally.tracked_from.0).min()
 }

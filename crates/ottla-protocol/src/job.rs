@@ -38,7 +38,7 @@ pub struct JobStatus {
     /// The last progress that a worker has reported. A client needs READ on the topic to get it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<String>,
-    /// The place of a dead job's letter, if the queue tracks it.
+    /// The place of a dead job's letter, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub letter: Option<(PartitionIndex, Offset)>,
 }

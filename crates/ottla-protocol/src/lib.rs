@@ -10,6 +10,7 @@
 //!
 //! **Architecture invariant:** this crate does not know the format of records, only `Bytes`; and no other crate names `kafka-protocol`.
 
+pub mod adoption;
 mod api;
 mod broker_clock;
 mod broker_problems;
@@ -34,7 +35,6 @@ pub mod messages;
 mod metered;
 pub mod plain_json;
 pub mod queue;
-pub mod redrive;
 pub mod registry;
 pub mod report;
 mod resource_type;

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
+use crate::adoption::{Adoption, AdoptionAction, AdoptionReply};
 use crate::dead::{DeadAction, Tally};
 use crate::job::JobStatus;
 use crate::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
@@ -65,7 +66,7 @@ pub enum QueueAction {
     /// Returns [`QueueReply::IsDuplicate`] for the record at this offset. It concerns no group, and needs WRITE on the
     /// topic.
     CheckDuplicate(Offset),
-    /// Returns [`QueueReply::Markers`] from this offset on. It concerns no group, and needs DESCRIBE on the topic.
+    /// Returns [`QueueReply::Markers`] from this offset on. It needs DESCRIBE on the topic. Only the previous release sends it.
     CountMarkers(Offset),
     /// Returns [`QueueReply::Groups`], as far as the client may describe them. It concerns no group, and needs DESCRIBE on the topic.
     ListGroups,
@@ -122,6 +123,8 @@ pub enum QueueAction {
     Dead(DeadAction),
     /// Returns [`QueueReply::Log`]. It concerns no group, and needs DESCRIBE on the topic.
     DescribeLog,
+    /// Returns [`QueueReply::Adoption`]. It is for brokers alone.
+    Adoption(AdoptionAction),
 }
 
 /// The place of a job in a list.
@@ -202,6 +205,8 @@ pub enum QueueReply {
     Removed(u64),
     /// The offsets from the log start to the high watermark.
     Log(Range<Offset>),
+    /// The answer to an [`AdoptionAction`].
+    Adoption(AdoptionReply),
     /// Nothing has changed, for this reason.
     Invalid(String),
 }
@@ -230,6 +235,8 @@ pub struct QueueStatus {
     pub dying: u64,
     /// The dead jobs, once the queue tracks them.
     pub dead: Option<Tally>,
+    /// Tells whether those are all.
+    pub adoption: Adoption,
     /// The timestamp, or the due time, of the oldest waiting record.
     pub oldest_waiting: Option<Timestamp>,
     /// A sample of the jobs that were accepted last.

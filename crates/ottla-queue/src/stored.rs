@@ -75,6 +75,8 @@ struct StoredHead {
     keep_count: Option<u64>,
     #[prost(uint64, optional, tag = "10")]
     keep_age_ms: Option<u64>,
+    #[prost(bool, tag = "11")]
+    tracks_all_letters: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -242,6 +244,7 @@ pub(crate) fn encode_head(head: &Head, leader_epoch: LeaderEpoch) -> Vec<u8> {
         }),
         keep_count: head.keep.count,
         keep_age_ms: head.keep.age_ms,
+        tracks_all_letters: head.tracks_all_letters,
     };
     stored.encode_to_vec()
 }
@@ -259,6 +262,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Result<(Head, LeaderEpoch), Malformed
             partition: PartitionIndex(log.partition),
             tracked_from: Offset(log.tracked_from),
         }),
+        tracks_all_letters: stored.tracks_all_letters,
         keep: Keep { count: stored.keep_count, age_ms: stored.keep_age_ms },
     };
     Ok((head, LeaderEpoch(stored.leader_epoch)))

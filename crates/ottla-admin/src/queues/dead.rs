@@ -7,21 +7,17 @@ use std::str::FromStr;
 use ottla_base::{CollectMap as _, Offset};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::dead::{DeadAction, Tally};
-use ottla_protocol::queue::{QueueAction, QueueReply};
+use ottla_protocol::queue::QueueReply;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::QueueName;
 use super::letters::Letters;
-use super::{JobId, QueueName};
-use crate::records::{Cursor, Isolation, Part, Query, ReadLimits, Record};
+use crate::records::{Cursor, Part, ReadLimits, Record};
 use crate::{Admin, Error, Result};
 
 /// The beginning of the names of the headers that the broker adds to a letter (KIP-1191).
 pub(super) const HEADER_PREFIX: &str = "__dlq.errors.";
-
-/// The letters in one step of a search, and the bytes that are read of each at first.
-const SEARCH_LETTERS: usize = 500;
-const SEARCH_RECORD_BYTES: usize = 16 << 10;
 
 /// The most bytes of the letters that are read for a page.
 const PAGE_BYTES: usize = 2 << 20;
@@ -87,125 +83,45 @@ impl Admin {
         limits: &ReadLimits,
     ) -> Result<DeadPage> {
         let letters = self.letters(name).await?;
-        let logs = || letters.partitions.iter().map(|(partition, it)| (*partition, it.log.clone())).collect();
-        let cursor = cursor.unwrap_or_else(logs);
+        let cursor = cursor.unwrap_or_else(|| Cursor::from_iter(letters.logs.clone()));
         letters.topic.select(&cursor.partitions())?;
 
         let mut left = cursor.into_ranges().collect_map();
-        let mut query = Query::new(limit.max(1), record_bytes_max, Isolation::ReadUncommitted);
-        let mut records = self.newest_tracked(&letters, &mut left, &query, limits).await?;
-
-        // The untracked letters are older than all others.
-        query.limit -= records.len();
-        let has_tracked =
-            left.iter().any(|(partition, offsets)| offsets.end > letters.partitions[partition].tracked_from);
-        let mut cursor = Cursor::from_iter(left);
-        if query.limit > 0 && !has_tracked && !cursor.is_finished() {
-            let page = self.reader(&letters.topic.name, limits).newest(cursor, &query).await;
-            let page = page.map_err(about(&letters.topic.name))?;
-            records.extend(page.records.into_iter().filter(|record| is_dead_by_place(&letters, record)));
-            cursor = page.cursor;
-        }
-        Ok(DeadPage { topic: letters.topic.name, jobs: records.into_iter().map(DeadJob::new).collect(), cursor })
+        let records = self.newest_letters(&letters, &mut left, limit.max(1), record_bytes_max, limits).await?;
+        let jobs = records.into_iter().map(DeadJob::new).collect();
+        Ok(DeadPage { topic: letters.topic.name, jobs, cursor: Cursor::from_iter(left) })
     }
 
-    /// The letter of the job `id`, if it is dead.
-    pub async fn find_letter(&self, name: &QueueName, id: &JobId, limits: &ReadLimits) -> Result<Option<LetterId>> {
-        if let Some(letter) = self.describe_job(&name.group, id).await?.letter {
-            return Ok(Some(letter));
-        }
-        self.find_untracked(name, id, limits).await
-    }
-
-    /// The newest letter of the job `id` among those that no queue tracks, and that are dead.
-    pub(super) async fn find_untracked(
-        &self,
-        name: &QueueName,
-        id: &JobId,
-        limits: &ReadLimits,
-    ) -> Result<Option<LetterId>> {
-        let partitions = self.letters(name).await?.partitions;
-        let mut cursor = Cursor::from_iter(partitions.iter().map(|(partition, it)| (*partition, it.untracked())));
-        while !cursor.is_finished() {
-            let page = self.dead_jobs(name, Some(cursor), SEARCH_LETTERS, SEARCH_RECORD_BYTES, limits).await?;
-            for mut job in page.jobs {
-                let LetterId { partition, offset } = job.letter;
-                if job.offset.is_none() && job.record.is_truncated {
-                    job = DeadJob::new(self.reader(&page.topic, limits).whole_record(partition, offset).await?);
-                }
-                if job.topic.as_ref() == Some(&id.topic)
-                    && job.partition.zip(job.offset) == Some((id.partition, id.offset))
-                {
-                    return Ok(Some(job.letter));
-                }
-            }
-            cursor = page.cursor;
-        }
-        Ok(None)
-    }
-
-    /// Counts offsets before the tracked letters, so those of other groups in the same `topic` may be among them.
+    /// The number of the dead jobs of the queue's group, whose dead-letter topic is `topic`.
     pub(super) async fn count_dead_jobs(&self, name: &QueueName, topic: &str) -> Result<u64> {
         let letters = self.letters_in(name, topic).await?;
 
         // A leader notices only after some seconds that letters are deleted.
         let list_deleted = |tally: &Tally| {
-            let log_start = Offset(letters.partitions.get(&tally.partition.0)?.log.start);
+            let log_start = Offset(letters.logs.get(&tally.partition.0)?.start);
             (tally.oldest? < log_start).then_some(DeadAction::List { letters: Offset::ZERO..log_start, count: 0 })
         };
-        let mut tracked: u64 = letters.tallies().map(|tally| tally.count).sum();
+        let mut dead: u64 = letters.queues().map(|queue| queue.tally.count).sum();
         for (_, reply) in self.run_on_dead(&letters, list_deleted).await? {
             if let QueueReply::Letters { count, .. } = reply {
-                tracked = tracked.saturating_sub(count);
+                dead = dead.saturating_sub(count);
             }
         }
-        Ok(tracked + self.count_untracked(&letters).await?)
-    }
-
-    pub(super) async fn count_untracked(&self, letters: &Letters) -> Result<u64> {
-        let offsets: u64 = letters.partitions.values().map(|it| it.place.count_left(&it.untracked())).sum();
-        if offsets == 0 {
-            return Ok(0);
-        }
-
-        let mut actions = Vec::new();
-        for (partition, it) in &letters.partitions {
-            let Range { start, end } = it.untracked();
-            actions.extend([start, end].map(|from| (*partition, QueueAction::CountMarkers(Offset(from)))));
-        }
-        let replies = self.try_listed_commands(&letters.group, &letters.topic, &actions).await?;
-        let markers = replies.chunks(2).map(|replies| match replies {
-            [Some(QueueReply::Markers(from_start)), Some(QueueReply::Markers(from_end))] => {
-                from_start.saturating_sub(*from_end)
-            }
-            _ => 0,
-        });
-        Ok(offsets.saturating_sub(markers.sum()))
-    }
-
-    /// The whole letter `id`. Errors: [`UnknownDeadJob`](super::Error::UnknownDeadJob) unless the log has one of the group there.
-    pub(super) async fn read_letter(&self, letters: &Letters, id: LetterId, limits: &ReadLimits) -> Result<Record> {
-        let Letters { group, topic, partitions, .. } = letters;
-        if !partitions.get(&id.partition).is_some_and(|it| it.log.contains(&id.offset)) {
-            return Err(id.unknown_in(group));
-        }
-
-        let letter = self.reader(&topic.name, limits).whole_record(id.partition, id.offset).await;
-        let letter = letter.map_err(about(&topic.name))?;
-        if fact::<String>(&letter, "group").as_ref() == Some(group) { Ok(letter) } else { Err(id.unknown_in(group)) }
+        Ok(dead)
     }
 
     /// Reads the newest letters among `left` whose leaders say that they are dead, and takes them off `left`.
-    async fn newest_tracked(
+    async fn newest_letters(
         &self,
         letters: &Letters,
         left: &mut Ranges,
-        query: &Query,
+        limit: usize,
+        record_bytes_max: usize,
         limits: &ReadLimits,
     ) -> Result<Vec<Record>> {
-        let listed = self.list_tracked(letters, left, query.limit).await?;
+        let listed = self.list_letters(letters, left, limit).await?;
         let count: usize = listed.values().map(Vec::len).sum();
-        let record_bytes_max = query.record_bytes_max.min(PAGE_BYTES / count.max(1));
+        let record_bytes_max = record_bytes_max.min(PAGE_BYTES / count.max(1));
 
         let reader = self.reader(&letters.topic.name, limits);
         let mut read = Vec::new();
@@ -214,22 +130,16 @@ impl Admin {
             read.push(records.map_err(about(&letters.topic.name))?);
         }
 
-        let newest = take_newest(&mut read, query.limit);
+        let newest = take_newest(&mut read, limit);
         for last in read.iter().filter_map(|records| records.last()) {
             let start = left.get(&last.partition).map_or(0, |offsets| offsets.start);
             left.insert(last.partition, start..last.offset + 1);
-        }
-        for (partition, offsets) in left {
-            let it = &letters.partitions[partition];
-            if offsets.end <= it.tracked_from {
-                offsets.start = offsets.start.max(it.untracked().start);
-            }
         }
         Ok(newest)
     }
 
     /// The offsets of up to `count` of those letters in each partition. It ends `left` before them.
-    async fn list_tracked(
+    async fn list_letters(
         &self,
         letters: &Letters,
         left: &mut Ranges,
@@ -237,16 +147,17 @@ impl Admin {
     ) -> Result<BTreeMap<i32, Vec<i64>>> {
         let list = |tally: &Tally| {
             let offsets = left.get(&tally.partition.0)?;
-            let start = offsets.start.max(letters.partitions.get(&tally.partition.0)?.log.start);
+            let start = offsets.start.max(letters.offsets_of(tally)?.start);
             Some(DeadAction::List { letters: Offset(start)..Offset(offsets.end), count })
         };
         let replies = self.run_on_dead(letters, list).await?;
 
         let mut listed = BTreeMap::new();
         for (partition, offsets) in left {
-            let lists = replies.iter().filter(|(tally, _)| tally.partition.0 == *partition).map(|(_, reply)| reply);
+            let lists =
+                replies.iter().filter(|(queue, _)| queue.tally.partition.0 == *partition).map(|(_, reply)| reply);
             let (newest, rest_end) = merge(lists, count);
-            offsets.end = offsets.end.min(rest_end.unwrap_or(letters.partitions[partition].tracked_from));
+            offsets.end = offsets.end.min(rest_end.unwrap_or(offsets.start));
             listed.insert(*partition, newest);
         }
         Ok(listed)
@@ -275,11 +186,6 @@ fn merge<'a>(lists: impl Iterator<Item = &'a QueueReply>, count: usize) -> (Vec<
 fn take_newest(partitions: &mut [Vec<Record>], count: usize) -> Vec<Record> {
     let next = || partitions.iter_mut().max_by_key(|records| records.last().map(|it| it.timestamp))?.pop();
     std::iter::from_fn(next).take(count).collect()
-}
-
-fn is_dead_by_place(letters: &Letters, letter: &Record) -> bool {
-    letters.partitions.get(&letter.partition).is_some_and(|it| !it.place.contains(letter.offset))
-        && fact::<String>(letter, "group").is_none_or(|group| group == letters.group)
 }
 
 impl LetterId {
@@ -330,7 +236,7 @@ pub(super) fn is_denial(error: &Error) -> bool {
 }
 
 /// The value of the broker's header `name`, if all of it was read.
-pub(super) fn fact<T: FromStr>(letter: &Record, name: &str) -> Option<T> {
+fn fact<T: FromStr>(letter: &Record, name: &str) -> Option<T> {
     let value = header(letter, name)?;
     str::from_utf8(&value.bytes).ok().filter(|_| !value.is_truncated())?.parse().ok()
 }

@@ -8,7 +8,6 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use ottla_client::Retry;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueAction, QueueReply};
-use ottla_protocol::redrive::place_group;
 use serde::Serialize;
 
 use super::dead::about;
@@ -49,8 +48,6 @@ pub enum PartKind {
     Topic,
     /// The topic with the dead jobs.
     DeadLetterTopic,
-    /// The consumer group `GROUP.redrive`.
-    RedriveGroup,
     /// The share group, with its settings.
     Group,
 }
@@ -83,7 +80,6 @@ impl Admin {
         }
 
         let own = others.remove(&name.group);
-        let has_redrive_group = others.remove(&place_group(&name.group)).is_some();
 
         let topic_configs = self.configs_if_exists(&name.topic).await?;
         let has_flag = |flag: &str| topic_configs.as_deref().and_then(|it| settings::value(it, flag)) == Some(true);
@@ -111,19 +107,10 @@ impl Admin {
             };
             add(PartKind::Topic, &name.topic, reason);
         }
-        if other_topic.is_none() {
-            let mut keeps_letters = false;
-            if let Some(topic) = &dead_letter_topic
-                && let Some(configs) = self.configs_if_exists(topic).await?
-            {
-                let reason = self.other_use(&others, topic, &configs).await?;
-                keeps_letters = reason.is_some();
-                add(PartKind::DeadLetterTopic, topic, reason);
-            }
-            if has_redrive_group {
-                let reason = keeps_letters.then(|| "it marks the remaining letters as purged".to_owned());
-                add(PartKind::RedriveGroup, &place_group(&name.group), reason);
-            }
+        if let Some(topic) = dead_letter_topic.as_ref().filter(|_| other_topic.is_none())
+            && let Some(configs) = self.configs_if_exists(topic).await?
+        {
+            add(PartKind::DeadLetterTopic, topic, self.other_use(&others, topic, &configs).await?);
         }
         add(PartKind::Group, &name.group, other_topic.map(|topic| format!("it also reads topic {topic}")));
         let is_last_queue = !others.values().any(|other| other.is_share_group && other.topics.contains(&name.topic));
@@ -138,15 +125,12 @@ impl Admin {
                     self.delete_topics_or_fail(std::slice::from_ref(name)).await.map_err(about(name))?;
                 }
                 (PartKind::Topic, Some(_)) => self.leave_topic(plan).await.map_err(about(name))?,
-                // A later queue of the same name must not inherit them.
-                (PartKind::DeadLetterTopic, Some(_)) => _ = self.purge_dead_jobs(&plan.name).await?,
-                (PartKind::RedriveGroup, None) => self.delete_group_if_exists(name).await?,
+                (PartKind::DeadLetterTopic, Some(_)) => {}
                 (PartKind::Group, None) => {
                     self.delete_group_if_exists(name).await?;
                     self.delete_group_configs(name).await?;
                 }
                 (PartKind::Group, Some(_)) => self.forget_pause(&plan.name).await?,
-                (PartKind::RedriveGroup, Some(_)) => {}
             }
         }
         Ok(())

@@ -50,7 +50,7 @@ pub struct Job {
     pub result_truncated: bool,
     /// The last progress that a worker has reported. It needs the right to read the topic, and lists leave it out.
     pub progress: Option<String>,
-    /// The place of a dead job's letter; null if its queue does not track it.
+    /// The place of a dead job's letter; null if it has none.
     pub letter: Option<LetterId>,
     /// Its key, value and headers, if they were read.
     #[serde(skip)]
@@ -103,8 +103,7 @@ impl Admin {
 
     /// Cancels a job, or has one that has ended count as cancelled, which drops its result, ends its death and frees its id.
     /// Errors: those of [`Admin::cancel_job`].
-    pub async fn remove_job(&self, group: &str, id: &JobId, limits: &ReadLimits) -> Result<Job> {
-        self.pass_letters_of(group, &self.describe_job(group, id).await?, limits).await?;
+    pub async fn remove_job(&self, group: &str, id: &JobId) -> Result<Job> {
         self.run_on_job(group, id, QueueAction::Remove).await?.if_cancelled()
     }
 

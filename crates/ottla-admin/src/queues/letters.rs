@@ -1,31 +1,23 @@
-//! [`Letters`]: who decides whether a letter's job is dead.
-//!
-//! ```text
-//!   log start      place                tracked_from                end
-//!       |============|========================|======================|
-//!         done with    dead, unless in the      dead if the leader of
-//!                      place one by one         its queue says so
-//! ```
-//!
-//! The letters before `tracked_from` are of older versions, or of queues that were deleted. The place also decides on those that
-//! clients have written.
+//! [`Letters`]: the dead-letter topic of a group, and the queues that know which of its letters are of dead jobs. All others are plain
+//! records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use futures_util::future::try_join3;
-use ottla_base::{CollectMap as _, Offset, Uuid};
-use ottla_client::offsets::{self, EpochOffset};
-use ottla_protocol::dead::{DeadAction, Tally, tracked_from};
+use futures_util::future::try_join;
+use ottla_base::{CollectMap as _, Offset};
+use ottla_client::Retry;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::adoption::Adoption;
+use ottla_protocol::dead::{DeadAction, Tally};
+use ottla_protocol::messages::StrBytes;
 use ottla_protocol::queue::{QueueAction, QueueReply};
-use ottla_protocol::redrive::{Place, TopicEpoch};
 
-use super::dead::{about, fact};
+use super::dead::about;
 use super::{LetterId, QueueName};
 use crate::offsets::OffsetSpec;
-use crate::records::Record;
 use crate::topics::Topic;
-use crate::{Admin, Error, Result};
+use crate::{Admin, Error, Rejection, Result};
 
 /// The letters of a group.
 #[derive(Debug)]
@@ -33,63 +25,37 @@ pub(super) struct Letters {
     pub(super) group: String,
     /// The dead-letter topic.
     pub(super) topic: Topic,
-    pub(super) partitions: BTreeMap<i32, LetterPartition>,
-    /// The group's topics in which queues track their dead jobs.
-    pub(super) sources: Vec<Source>,
+    /// The offsets in each of its partitions.
+    pub(super) logs: BTreeMap<i32, Range<i64>>,
+    sources: Vec<Source>,
 }
 
-/// A partition of a dead-letter topic.
+/// A topic with jobs, and the tally of each of its partitions that has dead ones.
 #[derive(Debug)]
-pub(super) struct LetterPartition {
-    /// The offsets in the log.
-    pub(super) log: Range<i64>,
-    pub(super) place: Place,
-    /// [`i64::MAX`] if no queue tracks letters here.
-    pub(super) tracked_from: i64,
+struct Source {
+    topic: Topic,
+    tallies: BTreeMap<i32, Tally>,
 }
 
-/// A topic with jobs, and the tally of each of its partitions that has one.
-#[derive(Debug)]
-pub(super) struct Source {
-    pub(super) topic: Topic,
-    pub(super) tallies: BTreeMap<i32, Tally>,
-}
-
-impl LetterPartition {
-    /// The offsets before the tracked ones, from the first that is not done with.
-    pub(super) fn untracked(&self) -> Range<i64> {
-        self.place.rest(&(self.log.start..self.log.end.min(self.tracked_from)))
-    }
-
-    /// Returns true if the leader of its queue decides on `letter`. Only brokers name the topic's id.
-    pub(super) fn is_tracked(&self, letter: &Record) -> bool {
-        letter.offset >= self.tracked_from && fact::<Uuid>(letter, "topic.id").is_some()
-    }
-
-    /// The place once it also has the letter `id` of `group`. Errors: it has that already, or is too large then.
-    pub(super) fn place_with(&self, group: &str, id: LetterId) -> Result<Place> {
-        if self.place.contains(id.offset) {
-            return Err(id.unknown_in(group));
-        }
-        let mut place = self.place.clone();
-        place.advance(self.log.start);
-        if place.insert(id.offset) { Ok(place) } else { Err(super::Error::TooManySingleRedrives.into()) }
-    }
+/// A queue that has dead jobs.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct DeadQueue<'a> {
+    pub(super) topic: &'a Topic,
+    pub(super) partition: i32,
+    pub(super) tally: Tally,
 }
 
 impl Letters {
-    pub(super) fn tallies(&self) -> impl Iterator<Item = &Tally> {
-        self.sources.iter().flat_map(|source| source.tallies.values())
+    pub(super) fn queues(&self) -> impl Iterator<Item = DeadQueue<'_>> {
+        self.sources.iter().flat_map(|Source { topic, tallies }| {
+            tallies.iter().map(move |(&partition, &tally)| DeadQueue { topic, partition, tally })
+        })
     }
 
-    /// The queue that may track `letter`: its topic and its partition.
-    pub(super) fn queue_of(&self, letter: &Record) -> Option<(&Topic, i32)> {
-        let (topic, partition) = (fact::<String>(letter, "topic")?, fact(letter, "partition")?);
-        let source = self.sources.iter().find(|source| source.topic.name == topic)?;
-
-        let tally = source.tallies.get(&partition)?;
-        let may_track = tally.partition.0 == letter.partition && tally.oldest? <= Offset(letter.offset);
-        may_track.then_some((&source.topic, partition))
+    /// The offsets in the log among which a queue with `tally` has the letters of its dead jobs.
+    pub(super) fn offsets_of(&self, tally: &Tally) -> Option<Range<i64>> {
+        let log = self.logs.get(&tally.partition.0)?;
+        Some(log.start.max(tally.oldest?.0)..log.end)
     }
 }
 
@@ -102,94 +68,83 @@ impl Admin {
     /// The same, for a caller that knows the dead-letter `topic`.
     pub(super) async fn letters_in(&self, name: &QueueName, topic: &str) -> Result<Letters> {
         let topic = self.topic(topic).await.map_err(about(topic))?;
-        let mut partitions = self.letter_partitions(&name.group, &topic).await?;
+        let logs = self.letter_logs(&topic).await?;
 
-        // A queue begins to track before its first letter. So this comes after the ends, and covers every letter below them.
-        let sources = self.sources(name).await?;
-        for (partition, it) in &mut partitions {
-            let tallies = sources.iter().flat_map(|source| source.tallies.values());
-            it.tracked_from = tracked_from(tallies, *partition).unwrap_or(i64::MAX);
+        let offsets = self.share_offsets(&name.group).await?;
+        let mut sources = Vec::new();
+        for topic in BTreeSet::from_iter(offsets.into_iter().map(|it| it.name.topic).chain([name.topic.clone()])) {
+            match self.topic(&topic).await {
+                Err(Error::UnknownTopic(_)) => {}
+                topic => sources.push(self.source(name, topic?).await?),
+            }
         }
-        Ok(Letters { group: name.group.clone(), topic, partitions, sources })
+        Ok(Letters { group: name.group.clone(), topic, logs, sources })
     }
 
-    /// Runs on each queue that has dead jobs the `action` for its tally, if there is one. Returns the tallies with the replies.
-    pub(super) async fn run_on_dead(
+    /// Runs on each queue that has dead jobs the `action` for its tally, if there is one.
+    pub(super) async fn run_on_dead<'a>(
         &self,
-        letters: &Letters,
+        letters: &'a Letters,
         action: impl Fn(&Tally) -> Option<DeadAction>,
-    ) -> Result<Vec<(Tally, QueueReply)>> {
+    ) -> Result<Vec<(DeadQueue<'a>, QueueReply)>> {
         let mut replies = Vec::new();
         for Source { topic, tallies } in &letters.sources {
-            let with_dead = tallies.iter().filter(|(_, tally)| tally.count > 0);
             let actions =
-                with_dead.filter_map(|(partition, tally)| Some((*partition, QueueAction::Dead(action(tally)?))));
+                tallies.iter().filter_map(|(partition, tally)| Some((*partition, QueueAction::Dead(action(tally)?))));
             let actions = actions.collect_map();
 
-            let of_topic = self.run_commands(&letters.group, topic, actions).await?;
-            replies.extend(of_topic.into_iter().map(|(partition, reply)| (tallies[&partition], reply)));
+            for (partition, reply) in self.run_commands(&letters.group, topic, actions).await? {
+                replies.push((DeadQueue { topic, partition, tally: tallies[&partition] }, reply));
+            }
         }
         Ok(replies)
     }
 
-    /// Adds the tracked letter `id`, whose job is no longer dead, to the place. That decides only once its queue is deleted,
-    /// so a failure is no error.
-    pub(super) async fn note_in_place(&self, letters: &Letters, id: LetterId) {
-        let place = letters.partitions.get(&id.partition).map(|it| it.place_with(&letters.group, id));
-        if let Some(Ok(place)) = place {
-            let _ = self.commit_place(&letters.group, &letters.topic.name, id.partition, &place).await;
-        }
+    /// The queue in which the job of the letter `id` is dead. Errors: [`UnknownDeadJob`](super::Error::UnknownDeadJob).
+    pub(super) async fn queue_of<'a>(&self, letters: &'a Letters, id: LetterId) -> Result<DeadQueue<'a>> {
+        let list = |tally: &Tally| {
+            let may_have = tally.partition.0 == id.partition && letters.offsets_of(tally)?.contains(&id.offset);
+            may_have.then(|| DeadAction::List { letters: Offset(id.offset)..Offset(id.offset + 1), count: 0 })
+        };
+        let mut replies = self.run_on_dead(letters, list).await?.into_iter();
+
+        let found = replies.find(|(_, reply)| matches!(reply, QueueReply::Letters { count: 1.., .. }));
+        found.map(|(queue, _)| queue).ok_or_else(|| id.unknown_in(&letters.group))
     }
 
-    async fn sources(&self, name: &QueueName) -> Result<Vec<Source>> {
-        let offsets = self.share_offsets(&name.group).await?;
-        let topics = BTreeSet::from_iter(offsets.into_iter().map(|it| it.name.topic).chain([name.topic.clone()]));
-
-        let mut sources = Vec::new();
-        for topic in topics {
-            let topic = match self.topic(&topic).await {
-                Err(Error::UnknownTopic(_)) => continue,
-                topic => topic?,
-            };
+    async fn source(&self, name: &QueueName, topic: Topic) -> Result<Source> {
+        let mut retry = Retry::within(self.timeout());
+        loop {
             let statuses = self.statuses(name, &topic).await?;
             if !statuses.unavailable.is_empty() {
                 return Err(about(&topic.name)(Error::no_leader()));
             }
 
-            let tallies = statuses.known.into_iter().filter_map(|(partition, status)| Some((partition, status.dead?)));
-            sources.push(Source { topic, tallies: tallies.collect_map() });
+            if statuses.known.iter().all(|(_, status)| status.adoption != Adoption::Running) {
+                let tallies = statuses.known.into_iter().filter_map(|(index, status)| Some((index, status.dead?)));
+                return Ok(Source { topic, tallies: tallies.filter(|(_, tally)| tally.count > 0).collect_map() });
+            }
+            if !retry.pause().await {
+                let message = StrBytes::from_static_str("its queue is still reading its dead letters after an upgrade");
+                Rejection::check(ErrorCode::CoordinatorLoadInProgress.code(), Some(&message))
+                    .map_err(|rejection| about(&topic.name)(rejection.into()))?;
+            }
         }
-        Ok(sources)
     }
 
-    async fn letter_partitions(&self, group: &str, topic: &Topic) -> Result<BTreeMap<i32, LetterPartition>> {
+    async fn letter_logs(&self, topic: &Topic) -> Result<BTreeMap<i32, Range<i64>>> {
         if topic.partitions.iter().any(|partition| partition.leader.is_none()) {
             return Err(about(&topic.name)(Error::no_leader()));
         }
         let partitions = topic.partition_numbers();
-        let (starts, ends, mut places) = try_join3(
+        let (starts, ends) = try_join(
             self.list_offsets(&topic.name, &partitions, OffsetSpec::Earliest),
-            async { Ok(offsets::ends(&self.cluster, &topic.name, &partitions).await?) },
-            self.places(group, &topic.name, &partitions),
+            self.list_offsets(&topic.name, &partitions, OffsetSpec::Latest),
         )
         .await?;
 
-        // This comes after the ends, so that a place gets no later epoch than it was checked in.
-        let epochs = places.iter().filter_map(|(partition, place)| Some((*partition, place.leader_epoch(topic.id)?)));
-        let epochs = epochs.collect_map();
-        let epoch_ends = offsets::epoch_ends(&self.cluster, &topic.name, &epochs).await?;
-
-        let mut found = BTreeMap::new();
-        for (partition, EpochOffset { offset: end, leader_epoch }) in ends {
-            let mut place = places.remove(&partition).unwrap_or_default();
-            if let Some(epoch_end) = epoch_ends.get(&partition) {
-                place.truncate(epoch_end.offset);
-            }
-            place.set_epoch(leader_epoch.map(|leader_epoch| TopicEpoch { topic_id: topic.id, leader_epoch }));
-
-            let log = starts.get(&partition).map_or(end, |start| end.min(*start))..end;
-            found.insert(partition, LetterPartition { log, place, tracked_from: i64::MAX });
-        }
-        Ok(found)
+        let log =
+            |(partition, end): (i32, i64)| (partition, starts.get(&partition).map_or(end, |it| end.min(*it))..end);
+        Ok(ends.into_iter().map(log).collect_map())
     }
 }

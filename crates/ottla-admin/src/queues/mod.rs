@@ -5,8 +5,7 @@
 //! - `job.rs` looks up, cancels and promotes one job. `backlog.rs` lists the waiting and the delayed ones.
 //! - `ids.rs` finds jobs by the ids that their users gave them, and keeps those unique. `changes.rs` lists the jobs that have changed.
 //! - `describe.rs` counts jobs, and `open.rs` lists, retries and purges unfinished ones. Both ask the leaders through `commands.rs`.
-//! - `dead.rs` lists dead jobs, `redrive.rs` sends them back, and `dead_removal.rs` removes them. `letters.rs` finds out who decides on
-//!   each: its queue's leader, or the offset that `place.rs` commits.
+//! - `dead.rs` lists dead jobs, `redrive.rs` sends them back, and `dead_removal.rs` removes them. `letters.rs` finds their queues.
 //! - `schedules.rs` sets, lists and deletes repeating jobs.
 //! - `offsets.rs`: the start offsets of share groups, through Kafka's own APIs.
 
@@ -25,7 +24,6 @@ mod letters;
 mod offsets;
 mod open;
 mod pause;
-mod place;
 mod rate;
 mod redrive;
 mod schedules;
@@ -163,7 +161,4 @@ pub enum Error {
     /// A partition has `queue.max.open.records` open jobs, and takes no more dead ones back.
     #[error("topic {0} has reached queue.max.open.records: start workers, and then redrive the rest")]
     TooManyOpenJobs(String),
-    /// The metadata of a committed offset has no room to remember another letter.
-    #[error("too many dead jobs were redriven one by one while older ones are left: redrive or purge those first")]
-    TooManySingleRedrives,
 }

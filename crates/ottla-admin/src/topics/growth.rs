@@ -7,7 +7,6 @@ use std::ops::Range;
 
 use ottla_client::Retry;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::redrive::group_of_place;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -64,8 +63,6 @@ impl Admin {
         };
         for Reader { kind, group, members, .. } in listing.into_iter().flat_map(|listing| listing.items) {
             match kind {
-                // A redrive reads a partition without a committed offset from its beginning.
-                ReaderKind::Group if group_of_place(&group).is_some() => {}
                 ReaderKind::Group => {
                     growth.groups.push(GroupAtRisk { group, active: members > Some(0), started: false, error: None });
                 }

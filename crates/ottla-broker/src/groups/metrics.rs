@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{TopicId, TopicPartition};
-use ottla_coordinator::{FetchedOffset, GroupProgress, PartitionId};
+use ottla_base::TopicId;
+use ottla_coordinator::{GroupProgress, PartitionId};
 use ottla_metadata::Image;
 
 use crate::Coordinators;
@@ -27,17 +27,6 @@ impl Coordinators {
         let listed =
             shards.iter().filter_map(|shard| shard.inspect(LOCK_WAIT_MAX, |it| it.shard.list_groups().response));
         listed.flatten().map(|group| group.state.as_str()).collect()
-    }
-
-    /// The offsets of a group in `partitions`; `None` unless this node coordinates it. Call it on a worker.
-    pub(crate) fn committed_offsets(
-        &self,
-        group_id: &str,
-        partitions: &[TopicPartition],
-        image: &Image,
-    ) -> Option<Vec<FetchedOffset>> {
-        let shard = self.of_group(group_id, image).ok()?;
-        shard.inspect(WORKER_LOCK_WAIT_MAX, |it| it.shard.fetch_offsets(group_id, Some(partitions)).response)
     }
 
     /// The progress of the group `group_id` or of all, in topics that exist, and true if no shard had to be left out.

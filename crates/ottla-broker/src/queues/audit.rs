@@ -34,6 +34,7 @@ pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
         | QueueAction::CountMarkers(_)
         | QueueAction::ListGroups
         | QueueAction::DescribeLog
+        | QueueAction::Adoption(_)
         | QueueAction::Dead(DeadAction::List { .. })
         | QueueAction::Reopen(_)
         | QueueAction::RetryNow

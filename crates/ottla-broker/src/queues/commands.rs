@@ -8,9 +8,11 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::queue_headers::LETTER_TOPIC;
 use ottla_base::{DueKey, Lane, LeaderEpoch, Mark, Offset, Timestamp};
+use ottla_coordinator::PartitionId;
 use ottla_metadata::{AclOperation, Image};
 use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::adoption::Adoption;
 use ottla_protocol::dead::DeadAction;
 use ottla_protocol::job::JobStatus;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
@@ -27,7 +29,8 @@ use super::forged_letters::authorize_letter;
 use super::leader::LeaderQueues;
 use super::measure::measure;
 use super::{
-    Queues, change_of, check_group, check_topic, dead_jobs, jobs, open, policy_of, schedules, settings_of, wait_max,
+    Queues, adoption, change_of, check_group, check_topic, dead_jobs, jobs, open, policy_of, schedules, settings_of,
+    wait_max,
 };
 use crate::ClusterView;
 use crate::audit::Attempts;
@@ -48,6 +51,20 @@ pub(crate) fn run_commands(
     commands: Vec<QueueCommand>,
 ) -> impl Future<Output = Vec<QueueResult>> + use<> {
     join_all(commands.into_iter().map(|command| route(host.clone(), command)))
+}
+
+/// Sends one command to the leader of its partition, and waits for it for a limited time.
+pub(super) async fn ask(
+    host: &Arc<Queues>,
+    group_id: &str,
+    (topic_id, partition): PartitionId,
+    action: QueueAction,
+) -> Result<QueueReply, Failure> {
+    let command = QueueCommand { group_id: group_id.to_owned(), topic_id, partition, action };
+    let result = timer::timeout(wait_max(host), Box::pin(route(host.clone(), command))).await;
+
+    let result = result.map_err(|_| ErrorCode::RequestTimedOut)?;
+    result.map_err(|code| ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError).into())
 }
 
 /// Serves the encoded commands of a client with `rights`, or of another broker if there are none.
@@ -187,7 +204,7 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
         QueueAction::CountMarkers(_) | QueueAction::ListGroups | QueueAction::DescribeLog => {
             return check_topic(image, rights, Describe, id);
         }
-        QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete => {
+        QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete | QueueAction::Adoption(_) => {
             return Err(ErrorCode::ClusterAuthorizationFailed.into());
         }
     };
@@ -224,6 +241,9 @@ async fn run(host: &Arc<Queues>, command: QueueCommand, owner: Option<Owner>) ->
     let leader_epoch = partition.leader_epoch()?;
     if action == QueueAction::DescribeLog {
         return Ok(QueueReply::Log(partition.log_start_offset()..high_watermark(&partition, leader_epoch)?));
+    }
+    if let QueueAction::Adoption(action) = action {
+        return adoption::serve(host, partition, group_id, action).await.map(QueueReply::Adoption);
     }
     if changes_jobs(&action) {
         match partition.check_writable() {
@@ -272,7 +292,11 @@ fn apply(
     let reply = match action {
         QueueAction::Describe => measure(leader, group_id)?.map(|it| {
             let outside_workers = leader.roster.list(group_id, leader.now().wall);
-            QueueReply::Status(Box::new(QueueStatus { outside_workers, ..it.status }))
+            let adoption = match it.status.adoption {
+                Adoption::Done => Adoption::Done,
+                _ => adoption::state_of_unfinished(host, leader, &policy),
+            };
+            QueueReply::Status(Box::new(QueueStatus { outside_workers, adoption, ..it.status }))
         }),
         QueueAction::ListOpen { from, count } => leader.with_queue(group_id, |queue, now| {
             QueueReply::Open(queue.open_records(from..Offset::MAX, now).take(count).collect())
@@ -292,7 +316,7 @@ fn apply(
         QueueAction::Schedules(action) => Some(schedules::apply(host, leader, group_id, action, owner)?),
         QueueAction::Reopen(offsets) => reopen(leader, group_id, offsets)?,
         QueueAction::Dead(action) => dead_jobs::apply(leader, group_id, action)?,
-        QueueAction::DescribeLog => unreachable!("it needs no queues"),
+        QueueAction::DescribeLog | QueueAction::Adoption(_) => unreachable!("they need no queues"),
         QueueAction::RetryNow => change(&Queue::retry_now),
         QueueAction::Purge => {
             let end = end_offset(leader)?;
@@ -381,7 +405,7 @@ pub(super) fn end_offset(leader: &LeaderQueues) -> Result<Offset, Failure> {
     high_watermark(&leader.partition, leader.leader_epoch)
 }
 
-fn high_watermark(partition: &Partition, leader_epoch: LeaderEpoch) -> Result<Offset, Failure> {
+pub(super) fn high_watermark(partition: &Partition, leader_epoch: LeaderEpoch) -> Result<Offset, Failure> {
     let found = partition.find_offset(OffsetLookup::Latest, Isolation::ReadUncommitted, Some(leader_epoch))?;
     Ok(found.ok_or(ErrorCode::OffsetNotAvailable)?.offset)
 }

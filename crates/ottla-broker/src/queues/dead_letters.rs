@@ -46,7 +46,10 @@ const DROPPED_HEADERS: [&str; 5] = [
 ];
 
 /// The prefix of the headers that say where a letter comes from.
-const HEADER_PREFIX: &str = "__dlq.errors.";
+pub(super) const HEADER_PREFIX: &str = "__dlq.errors.";
+
+/// Kafka's message in the letter of a rejected record.
+pub(super) const REJECTED: &str = "Offset rejected by client.";
 
 /// A batch of letters for one partition.
 pub(super) struct DeadLetters {
@@ -187,7 +190,7 @@ async fn write_batch(host: &Arc<Queues>, leader: &Arc<LeaderQueues>, group_id: &
 }
 
 /// The partition of `topic` that takes the letters of `source`.
-fn target(image: &Image, topic: &str, source: PartitionId) -> Result<PartitionId, Failure> {
+pub(super) fn target(image: &Image, topic: &str, source: PartitionId) -> Result<PartitionId, Failure> {
     let unknown = || Failure::new(ErrorCode::UnknownTopicOrPartition, format!("the topic {topic} does not exist"));
     let topic = image.topics.by_name(topic).ok_or_else(unknown)?;
     if topic.topic_id == source.0 {
@@ -251,7 +254,7 @@ fn dead_job(pending: &DlqPending, record: &Record, letter: Offset, died_at: Time
 }
 
 /// Kafka's headers of a letter with Kafka's messages, and the last reason. The id of the source topic and the
-/// `leader_epoch` of the record tell a redrive whether the offset still belongs to that record.
+/// `leader_epoch` of the record tell a reader whether the offset still belongs to that record.
 fn source_headers(
     leader: &LeaderQueues,
     group_id: &str,
@@ -260,7 +263,7 @@ fn source_headers(
 ) -> Vec<(String, String)> {
     let source = leader.partition.topic_partition();
     let message = match pending.cause {
-        Cause::Rejected => "Offset rejected by client.",
+        Cause::Rejected => REJECTED,
         Cause::Exhausted => "Offset delivery count exceeded the threshold.",
     };
     let headers = [
@@ -288,7 +291,7 @@ fn append_letter(letters: &mut BatchBuilder, source: &[(String, String)], record
     letters.append_with_any_headers(now, key, value, &headers);
 }
 
-/// Returns the offset of the first letter. A node that cannot track dead jobs says 0.
+/// Returns the offset of the first letter.
 async fn send(host: &Arc<Queues>, letters: DeadLetters) -> Result<Offset, Failure> {
     let id = letters.to;
     let to = host.cluster.leader_of(id).ok_or(ErrorCode::LeaderNotAvailable)?;

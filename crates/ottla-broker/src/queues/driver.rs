@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::leader::LeaderQueues;
-use super::{Queues, dead_letters, policy_of, schedules, settings_of, status};
+use super::{Queues, adoption, dead_letters, policy_of, schedules, settings_of, status};
 use crate::state_store::{StateLease, StoredState, leadership_ends};
 
 /// The pause after a load of state that this version cannot read.
@@ -131,7 +131,12 @@ async fn add_records(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
     // The end of a promotion begins no leader epoch, so nothing else would wake the fetches.
     leader.on_promoted();
 
-    tokio::join!(biased; dead_letters::write_dead_letters(host, leader), schedules::run_schedules(host, leader));
+    tokio::join!(
+        biased;
+        dead_letters::write_dead_letters(host, leader),
+        schedules::run_schedules(host, leader),
+        Box::pin(adoption::adopt_letters(host, leader)),
+    );
 }
 
 async fn keep_alarms(leader: &LeaderQueues) {

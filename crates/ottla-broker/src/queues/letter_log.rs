@@ -7,14 +7,14 @@ use std::time::Duration;
 use ottla_base::{Lane, Offset, TopicId};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::Image;
-use ottla_net::timer;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::queue::{QueueAction, QueueCommand, QueueReply};
+use ottla_protocol::queue::{QueueAction, QueueReply};
 use ottla_queue::{LetterLog, Queue};
 use ottla_settings::ShareGroupSettings;
 
+use super::Queues;
+use super::commands::ask;
 use super::leader::LeaderQueues;
-use super::{Queues, run_commands, wait_max};
 use crate::error::Failure;
 
 /// The pause between two looks at the letters of queues that have dead jobs.
@@ -25,18 +25,20 @@ pub(super) fn tracked_topic(image: &Image, settings: &ShareGroupSettings) -> Opt
     Some(image.topics.by_name(settings.dead_letter_topic.as_deref()?)?.topic_id)
 }
 
-/// The partition for the next letters of a group. A queue that is to track them, and does not yet, begins at the end of `default`.
+/// The partition for the next letters of a group. A queue that has none yet keeps `default` from now on.
 pub(super) async fn choose(
     host: &Arc<Queues>,
     leader: &LeaderQueues,
     group_id: &str,
     default: PartitionId,
 ) -> Result<PartitionId, Failure> {
-    let facts = leader.with_queue(group_id, |queue, _| (queue.letter_log(), queue.policy().letter_topic));
+    let facts = leader.with_queue(group_id, |queue, _| {
+        (queue.letter_log(), queue.policy().letter_topic, queue.has_untracked_letters())
+    });
     match facts {
-        Some((Some(log), _)) => Ok((default.0, log.partition)),
-        Some((None, Some(_))) => {
-            let tracked_from = describe(host, default).await?.end;
+        Some((Some(log), ..)) => Ok((default.0, log.partition)),
+        Some((None, Some(_), has_untracked)) => {
+            let tracked_from = if has_untracked { describe(host, default).await?.end } else { Offset::ZERO };
             let log = LetterLog { topic_id: Some(default.0), partition: default.1, tracked_from };
             leader.with_queue(group_id, |queue, _| queue.track_letters(log));
             Ok(default)
@@ -82,13 +84,9 @@ fn keep_within(leader: &LeaderQueues, group_id: &str, log: PartitionId, letters:
 }
 
 /// The offsets from the log start to the high watermark of `id`.
-async fn describe(host: &Arc<Queues>, (topic_id, partition): PartitionId) -> Result<Range<Offset>, Failure> {
-    let command = QueueCommand { group_id: String::new(), topic_id, partition, action: QueueAction::DescribeLog };
-    let results = timer::timeout(wait_max(host), run_commands(host, vec![command])).await;
-
-    match results.map_err(|_| ErrorCode::RequestTimedOut)?.pop() {
-        Some(Ok(QueueReply::Log(offsets))) => Ok(offsets),
-        Some(Err(code)) => Err(ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError).into()),
+async fn describe(host: &Arc<Queues>, id: PartitionId) -> Result<Range<Offset>, Failure> {
+    match ask(host, "", id, QueueAction::DescribeLog).await? {
+        QueueReply::Log(offsets) => Ok(offsets),
         _ => Err(ErrorCode::UnknownServerError.into()),
     }
 }

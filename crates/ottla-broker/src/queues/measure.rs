@@ -19,6 +19,7 @@
 //! ```
 
 use ottla_base::{DueKey, Lookahead, Mark, Offset, Timestamp};
+use ottla_protocol::adoption::Adoption;
 use ottla_protocol::queue::{Completion, QueueStatus};
 use ottla_queue::{Corrections, Cursors, Lane, Queue};
 use ottla_replica::{FirstRecord, Isolation, Partition};
@@ -183,6 +184,7 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
             retrying: counts.paused,
             dying: counts.dlq_pending,
             dead: queue.tally(),
+            adoption: if queue.has_untracked_letters() { Adoption::Waiting } else { Adoption::Done },
             reached_limit: queue.reached_limit(leader.now()),
             totals: queue.totals().clone(),
             ..QueueStatus::default()

@@ -10,11 +10,12 @@
 //!   `read_ahead.rs`. `large_batches.rs`: cuts batches down for both. `keys.rs`: reads the keys of an ordered queue.
 //! - `takes.rs`: serves workers without a session, and `roster.rs` lists them.
 //! - `dead_letters.rs`: writes dead letters, and `forged_letters.rs` checks those of clients. `commands.rs`: the commands of operators.
-//! - `dead_jobs.rs`: those on dead jobs. `letter_log.rs` keeps them in step with their letters.
+//! - `dead_jobs.rs`: those on dead jobs. `letter_log.rs` keeps them in step with their letters. `adoption/`: migrates stored ones.
 //! - `jobs.rs`: those on single jobs. `schedules`: adds the jobs of schedules.
 //! - `measure.rs`: counts the records of a queue. `status.rs`: publishes the counts, and holds retention back.
 
 mod acknowledge;
+mod adoption;
 mod audit;
 mod claim;
 mod commands;
@@ -55,6 +56,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
 pub use acknowledge::{Acknowledged, PartitionAcks, acknowledge};
+pub use adoption::delete_places;
 pub use audit::change_of;
 pub(crate) use commands::run_commands;
 pub use commands::serve_commands;
@@ -74,7 +76,7 @@ use crate::error::Failure;
 use crate::internal_append::InternalAppender;
 use crate::quotas::Quotas;
 use crate::state_store::StateStore;
-use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Partitions};
+use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Coordinators, Partitions};
 
 /// The longest id of a group with queues, in bytes. Each key in `__queue_state` repeats it.
 const GROUP_ID_BYTES_MAX: usize = 512;
@@ -96,6 +98,7 @@ pub struct Queues {
     config: BrokerConfig,
     cluster: ClusterView,
     controller: ControllerChannel,
+    coordinators: Arc<Coordinators>,
     scope: TaskScope,
     partitions: Partitions,
     authorization: Arc<Authorization>,
@@ -130,6 +133,7 @@ impl Queues {
             config: parts.config.clone(),
             cluster: parts.cluster.clone(),
             controller: parts.controller.clone(),
+            coordinators: parts.coordinators.clone(),
             scope: parts.scope.clone(),
             partitions: parts.partitions.clone(),
             authorization: parts.authorization.clone(),

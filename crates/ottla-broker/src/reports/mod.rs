@@ -2,8 +2,8 @@
 //! and `/metrics` show it.
 //!
 //! - `lag.rs`: measures the lag of the groups that this node coordinates, from the positions of their offsets.
-//! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs in the
-//!   same way. `rewind.rs`: corrects the offsets that a rollback has left beyond their partitions.
+//! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs.
+//! - `rewind.rs`: corrects the offsets that a rollback has left beyond their partitions.
 //! - `readers.rs`: measures queues and Redis groups. `monitor.rs`: shares a measurement between those who ask.
 //! - `doubts.rs`: finds the reasons for which readers may be missing.
 //! - `void_tails.rs`: remembers which logs end with aborted transactions.
@@ -46,7 +46,6 @@ use self::positions::Positions;
 pub use self::readers::{Readers, redis_groups_within};
 pub use self::rewind::Rewind;
 use crate::cluster::inter_broker::InterBroker;
-use crate::cluster::links::Links;
 use crate::log_dirs::LogDirs;
 use crate::streams::Streams;
 use crate::{BrokerParts, ClusterView, Coordinators, Partitions, Queues, RequestMetrics};
@@ -58,7 +57,6 @@ pub struct Reports {
     redis_groups: Monitor<Readers<RedisGroupReport>>,
     redis_thread: OnceLock<Handle>,
     positions: Positions,
-    queue_links: Arc<Links<dead_jobs::AllQueues>>,
     history: Mutex<History>,
     clients: OnceLock<Clients>,
     cluster: ClusterView,
@@ -87,7 +85,6 @@ impl Reports {
             redis_groups: Monitor::new(),
             redis_thread: OnceLock::new(),
             positions: Positions::new(brokers),
-            queue_links: Links::new(brokers.clone()),
             history: Mutex::new(History::new(parts.clock.now())),
             clients: OnceLock::new(),
             cluster: parts.cluster.clone(),
@@ -146,6 +143,7 @@ pub async fn add_to(
     let ReportRequest { topics, groups, queues, redis_groups, doubts, history, clients, probes } = request;
     if let Some((_, probes)) = probes {
         report.positions = positions::as_leader(&reports, probes).await;
+        // Brokers of the previous release also ask for the queues, to count dead jobs.
         let queues = readers::queues(&reports, queues.as_ref()).await;
         report.queues.clone_from(&queues.items);
         report.lacks_groups = queues.is_partial;

@@ -26,7 +26,7 @@ impl JobChange {
         let job = match self {
             _ if dry_run => call.views().describe_job(group, id).await?,
             JobChange::Cancel => call.changes().cancel_job(group, id).await?,
-            JobChange::Remove => call.changes().remove_job(group, id, &call.console.read_limits).await?,
+            JobChange::Remove => call.changes().remove_job(group, id).await?,
             JobChange::Promote => call.changes().promote_job(group, id).await?,
         };
         if dry_run {

@@ -115,7 +115,7 @@ pub(crate) async fn set_paused(call: &Call, name: &QueueName, paused: bool, dry_
 pub(crate) async fn remove_dead_job(call: &Call, name: &QueueName, letter: LetterId, dry_run: bool) -> Result<Record> {
     let record = dead_letter(call, name, letter).await?;
     if !dry_run {
-        call.changes().remove_dead_job(name, letter, &call.console.read_limits).await?;
+        call.changes().remove_dead_job(name, letter).await?;
     }
     Ok(record)
 }

@@ -32,7 +32,7 @@ pub struct LetterLog {
     pub topic_id: Option<TopicId>,
     /// The partition. It stays the same if the topic grows.
     pub partition: PartitionIndex,
-    /// The offset from which the queue has tracked its letters.
+    /// The offset from which the queue tracks its letters. It is 0 unless some are yet to be [adopted](Queue::adopt).
     pub tracked_from: Offset,
 }
 
@@ -174,18 +174,21 @@ impl Queue {
     /// Takes over the dead jobs of the `former` queue of the group, but for those that this one will deliver again.
     pub(crate) fn inherit_dead(&mut self, former: &mut Queue) {
         self.head.letter_log = former.head.letter_log;
+        self.head.tracks_all_letters = former.head.tracks_all_letters;
         self.dead = std::mem::take(&mut former.dead);
         self.dead.take(&self.dead.letters_of_jobs_from(self.head.cursors.offset));
     }
 
     /// Removes the dead jobs once the group has another dead-letter topic, which lacks their letters.
     pub(super) fn follow_letter_policy(&mut self) {
+        self.head.tracks_all_letters |= self.head.letter_log.is_none() && !self.policy.has_dead_letters;
+
         // A head without a letter log was stored without regard to the dead jobs, whose letters are untracked.
         let Some(log) = &mut self.head.letter_log else { return self.dead.clear() };
 
         if self.policy.letter_topic.is_some_and(|topic_id| *log.topic_id.get_or_insert(topic_id) != topic_id) {
             while self.purge_dead(Offset::MAX) > 0 {}
-            self.head.letter_log = None;
+            (self.head.letter_log, self.head.tracks_all_letters) = (None, true);
         }
     }
 

@@ -77,9 +77,7 @@ impl Queue {
     pub fn remove_job(&mut self, offset: Offset, mark: Option<Mark>, now: Now) -> Result<(), NoRoom> {
         self.cancel(offset, mark, now)?;
         let JobStatus { state, attempts, .. } = self.job(offset, mark, now);
-        // The letter of a dying job may be on its way. Unless the queue tracks it, it would count as dead.
-        let is_dying = state == JobState::Dying && self.policy.letter_topic.is_some();
-        if is_dying || matches!(state, JobState::Completed | JobState::Dead | JobState::Finished) {
+        if matches!(state, JobState::Dying | JobState::Completed | JobState::Dead | JobState::Finished) {
             self.open.take(offset..offset + 1, State::is_dlq_pending);
             self.forget_death(offset);
             self.history.remove(offset);

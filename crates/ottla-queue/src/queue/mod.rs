@@ -9,9 +9,11 @@
 //! - `order.rs`: holds records back behind others of their key. `jobs.rs`: finds, cancels and promotes single ones.
 //! - `outcomes.rs`: finishes records, and remembers how. `rounds.rs`: keeps returning records from starving others.
 //! - `suspects.rs`: keeps records that may crash a member apart from others.
-//! - `dead.rs`: dead letters, and the jobs that are dead. `upkeep.rs`: changes of the log, and the commands of operators.
+//! - `dead.rs`: dead letters, and the jobs that are dead. `adoption.rs`: the letters that a stored queue has not tracked.
+//! - `upkeep.rs`: changes of the log, and the commands of operators.
 
 mod acknowledge;
+mod adoption;
 mod dead;
 mod delivery;
 mod intake;
@@ -69,6 +71,8 @@ pub(crate) struct Head {
     /// The offset from which the history knows how each finished record has ended; `None` if the queue keeps none.
     pub(crate) history_from: Option<Offset>,
     pub(crate) letter_log: Option<LetterLog>,
+    /// False if the queue may have letters although it has no `letter_log`.
+    pub(crate) tracks_all_letters: bool,
     /// The rule of the rejects that wait for their dead letters.
     pub(crate) keep: Keep,
 }
@@ -115,6 +119,7 @@ impl Head {
             obeys_headers: false,
             history_from: None,
             letter_log: None,
+            tracks_all_letters: true,
             keep: Keep::default(),
         }
     }

@@ -1,5 +1,7 @@
 //! Dead jobs.
 
+use std::ops::Range;
+
 use ottla_base::PartitionIndex;
 use ottla_protocol::dead::Keep;
 
@@ -186,4 +188,61 @@ fn a_dead_job_is_stored_in_few_bytes() {
     let stored: usize = leader.stored.iter().map(|(key, value)| key.len() + value.len()).sum();
     assert!(stored < 2000 * 14, "{stored}");
     assert_eq!(size_of::<DeadJob>(), 40);
+}
+
+/// A queue whose first `count` jobs have died at letters that it has not tracked, and these jobs.
+fn with_untracked_letters(count: u64) -> (Leader, Vec<DeadJob>) {
+    let mut leader = with_dead_jobs(count);
+    let jobs = Vec::from_iter(leader.queue().dead_jobs(&(Offset::ZERO..Offset::MAX)).copied());
+    let head = &mut leader.queue().head;
+    (head.letter_log, head.tracks_all_letters) = (None, false);
+    leader.write();
+    leader.fail_over();
+    (leader, jobs)
+}
+
+#[test]
+fn untracked_letters_are_adopted_once_and_across_failovers() {
+    let (mut leader, jobs) = with_untracked_letters(4);
+    leader.kill(1, 4, Keep::default());
+    let adopt = |leader: &mut Leader, letters: Range<usize>| {
+        let (now, offsets) = (leader.now, Offset(letters.start as i64)..Offset(letters.end as i64));
+        leader.queue().adopt(offsets, jobs[letters].to_vec(), now);
+        leader.write();
+        leader.fail_over();
+    };
+
+    adopt(&mut leader, 2..4);
+    assert!(leader.queue().has_untracked_letters());
+    assert_eq!(leader.queue().remove_dead(&[Offset(3)]), 1);
+    adopt(&mut leader, 2..4);
+    adopt(&mut leader, 0..2);
+
+    assert!(!leader.queue().has_untracked_letters());
+    assert_eq!(leader.dead(), [0, 1, 2, 4]);
+}
+
+#[test]
+fn a_letter_is_not_adopted_if_its_job_has_run_again() {
+    let (mut leader, mut jobs) = with_untracked_letters(4);
+    leader.queue().reopen(Offset(0), None);
+    leader.kill(1, 4, Keep::default());
+    leader.queue().reopen(Offset(1), None);
+
+    // This letter is of a former topic with the same name.
+    jobs[3] = DeadJob { offset: Offset(1), owns_offset: false, ..jobs[3] };
+    let now = leader.now;
+    leader.queue().adopt(Offset(0)..Offset(4), jobs, now);
+
+    let letters = leader.queue().dead_jobs(&(Offset::ZERO..Offset::MAX)).map(|job| job.letter.0);
+    assert_eq!(Vec::from_iter(letters), [2, 3, 4]);
+}
+
+#[test]
+fn only_a_stored_queue_has_untracked_letters_and_a_reset_keeps_them() {
+    assert!(!Leader::new(STRICT, 1).queue().has_untracked_letters());
+
+    let (mut leader, _) = with_untracked_letters(1);
+    leader.queues.reset(GROUP, Offset(1), STRICT, leader.now);
+    assert!(leader.queue().has_untracked_letters());
 }

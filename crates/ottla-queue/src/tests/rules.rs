@@ -304,7 +304,7 @@ fn the_stored_bytes_do_not_change() {
     leader.acknowledge("a", 1..2, Reject).unwrap();
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let stored: Vec<_> = leader.stored.iter().map(|(key, value)| format!("{} {}", hex(key), hex(value))).collect();
-    let head = "00776f726b657273 100218808080808080808080012080808080808080808001";
+    let head = "00776f726b657273 1002188080808080808080800120808080808080808080015801";
     let page = "010000000000000000776f726b657273 0a0d1001180120012a016130b0ea010a08080110021801200310c0843d";
     assert_eq!(stored, [head, page]);
 }

@@ -71,7 +71,6 @@ pub(crate) async fn redrive(call: Call) -> Result<Response> {
             @if let Some(redriven) = redriven {
                 (jobs(redriven.reopened + redriven.copied)) " went back to the queue."
                 @if redriven.gone > 0 { " For " (jobs(redriven.gone)) ", the record was gone and could not be added again." }
-                @if redriven.foreign > 0 { " Skipped " (jobs(redriven.foreign)) " from topics in which the group has no queue." }
             } @else {
                 (jobs(chosen)) " will go back to the queue with all attempts. No other group gets a duplicate."
             }
@@ -108,7 +107,7 @@ async fn letter_choice(call: &Call, name: &QueueName) -> Result<JobChoice> {
     let Some(id) = call.query::<ById>()?.job else { return choice(call) };
 
     let id = id.parse().map_err(Error::invalid)?;
-    let letter = call.session().records.find_letter(name, &id, &call.console.read_limits).await?;
+    let letter = call.views().describe_job(&name.group, &id).await?.letter;
     let letter = letter
         .ok_or_else(|| Error::invalid(format_args!("the dead letter of job {id} was retried, purged or deleted")))?;
     Ok(JobChoice { partition: Some(letter.partition), offset: Some(letter.offset) })

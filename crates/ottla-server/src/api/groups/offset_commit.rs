@@ -10,18 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Offset, PartitionIndex, TopicPartition};
-use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_coordinator::{CommitOffsets, FetchedOffset, GroupShard, OffsetToCommit};
+use ottla_coordinator::{CommitOffsets, GroupShard, OffsetToCommit};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_commit_request::OffsetCommitRequestPartition;
 use ottla_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use ottla_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, Uuid};
-use ottla_protocol::redrive::{Place, group_of_place};
 use ottla_security::acl::Resource;
-use ottla_security::audit::Change;
 
 use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
@@ -74,50 +71,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) ->
     };
     let apply =
         if call.version < MEMBER_EPOCHS_FROM { GroupShard::commit_classic_offsets } else { GroupShard::commit_offsets };
-    let Some(queue) = group_of_place(&commit.group_id) else {
-        let query = broker.query_group(&commit.group_id, |shard, now| apply(shard, &commit, now));
-        return respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)));
-    };
-
-    // A purge and a redrive of dead jobs are such commits.
-    let query = broker.query_group(&commit.group_id, |shard, now| {
-        let partitions = Vec::from_iter(commit.offsets.iter().map(|it| it.topic_partition.clone()));
-        let stored = shard.fetch_offsets(&commit.group_id, Some(&partitions)).response;
-        let offsets = commit.offsets.iter().zip(stored).map(|(it, stored)| merged_place(it, stored)).collect();
-        apply(shard, &CommitOffsets { offsets, ..commit.clone() }, now)
-    });
-    let mut attempts = Attempts::new(&broker.authorization, call.connection);
-    commit.offsets.iter().for_each(|it| {
-        attempts.add((it.topic_partition.topic.to_string(), it.topic_partition.partition.0), clearing(queue, it))
-    });
-    Outcome::begun(async move {
-        let reply = query.acknowledged().await.map_err(Failure::from).and_then(|reply| Ok(reply?));
-        let response = response(partitions, topic_ids, reply.map_err(|failure| failure.code));
-        let codes = Vec::from_iter(response.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(|it| ((topic.name.to_string(), it.partition_index), it.error_code))
-        }));
-        attempts.settle(codes).await;
-        response
-    })
-}
-
-/// Adds the `stored` place to `new`, whose sender may have read it before a concurrent redrive.
-fn merged_place(new: &OffsetToCommit, stored: FetchedOffset) -> OffsetToCommit {
-    let stored = stored.committed.map(|it| Place::read(it.offset.0, &it.metadata));
-    match stored.and_then(|stored| stored.union(Place::read(new.offset.0, &new.metadata))) {
-        Some(place) => OffsetToCommit { offset: Offset(place.offset()), metadata: place.metadata(), ..new.clone() },
-        None => new.clone(),
-    }
-}
-
-fn clearing(group: &str, place: &OffsetToCommit) -> Change {
-    Change::QueueAltered {
-        group: group.to_owned(),
-        topic: place.topic_partition.topic.to_string(),
-        partition: place.topic_partition.partition.0,
-        action: "clear_dead",
-        target: Some(place.offset.0.to_string()),
-    }
+    let query = broker.query_group(&commit.group_id, |shard, now| apply(shard, &commit, now));
+    respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)))
 }
 
 fn offset_to_commit(

@@ -84,7 +84,6 @@ fn lines(parts: &[QueuePart], delete: &str, keep: &str) -> String {
     let line = |QueuePart { kind, name, kept_because }: &QueuePart| {
         let part = match kind {
             PartKind::Topic | PartKind::DeadLetterTopic => format!("topic {name}"),
-            PartKind::RedriveGroup => format!("group {name}"),
             PartKind::Group => format!("group {name} with its settings"),
         };
         match kept_because {

@@ -141,8 +141,7 @@ pub(super) fn show(Show { job, id, wait, options }: &Show) -> anyhow::Result<()>
 }
 
 pub(super) fn remove(remove: &Remove) -> anyhow::Result<()> {
-    let limits = read_limits();
-    remove.jobs.change("removed", async |admin, group, id| admin.remove_job(group, id, &limits).await)
+    remove.jobs.change("removed", Admin::remove_job)
 }
 
 pub(super) fn cancel(cancel: &Cancel) -> anyhow::Result<()> {

@@ -4,7 +4,7 @@ use ottla_admin::queues::{JobCounts, LetterId};
 use ottla_admin::text::counted;
 
 use super::list::warn;
-use super::{Named, advise, read_limits, title, title_of_dead};
+use super::{Named, advise, title, title_of_dead};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::Output;
@@ -56,7 +56,7 @@ pub(super) fn run(purge: &Purge) -> anyhow::Result<()> {
     };
     purge.connect.run(async |admin| {
         if let Some(letter) = purge.letter {
-            admin.remove_dead_job(&name, letter, &read_limits()).await.map_err(advised)?;
+            admin.remove_dead_job(&name, letter).await.map_err(advised)?;
             return show(1);
         }
 

@@ -54,21 +54,15 @@ pub(super) fn run(redrive: &Redrive) -> anyhow::Result<()> {
             Some(letter) => admin.redrive_one(&name, letter, &limits, now).await,
             None => admin.redrive_all(&name, &limits, now).await,
         };
-        let redriven @ Redriven { reopened, copied, gone, foreign } = redriven.map_err(advised)?;
+        let redriven @ Redriven { reopened, copied, gone } = redriven.map_err(advised)?;
         if gone > 0 {
             let count = counted(gone, "job is", "jobs are");
             note(format_args!(
                 "{count} no longer in the topic and cannot be added again; the letters stay in the dead-letter topic"
             ));
         }
-        if foreign > 0 {
-            note(format_args!(
-                "skipped {} from topics in which the group has no queue",
-                counted(foreign, "letter", "letters")
-            ));
-        }
         let sent = format!("sent {} back to {queue}", counted(reopened + copied, "dead job", "dead jobs"));
-        let text = match (reopened + gone + foreign, copied) {
+        let text = match (reopened + gone, copied) {
             (0, 0) => format!("{queue} has no dead jobs\n"),
             (_, 0) => format!("{sent}\n"),
             _ => format!("{sent}, {copied} of them copied from the dead-letter topic\n"),

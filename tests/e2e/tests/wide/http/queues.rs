@@ -274,7 +274,7 @@ fn mistakes_are_named_and_change_nothing(node: &Broker) -> Result<()> {
         ("/retry", r#"{"offset": 0}"#, 400, "partition and offset"),
         ("/retry", r#"{"partition": 0, "offset": 9}"#, 404, "offset 9"),
         ("/redrive", r#"{"partition": 0, "offset": -1}"#, 400, "partition and offset"),
-        ("/redrive", r#"{"partition": 0, "offset": 9}"#, 400, "ends at offset 0"),
+        ("/redrive", r#"{"partition": 0, "offset": 9}"#, 404, "no dead job"),
         ("/redrive", r#"{"partition": 7, "offset": 0}"#, 404, "7"),
     ] {
         assert_fails(&queue.post(path, body)?, status, words);

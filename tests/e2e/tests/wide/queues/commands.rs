@@ -150,11 +150,27 @@ fn concurrent_redrives_run_each_dead_job_once_with_or_without_its_record() -> Re
     assert_eq!(queue.work("--exit --concurrency 20", "echo done")?.len(), 20);
     assert_eq!(redrive_twice()?, 0);
     queue.await_counts([0, 0, 0, 0]);
+    Ok(())
+}
 
-    // The letters outlast the queue that has tracked them.
+#[test]
+fn the_letters_of_a_deleted_queue_stay_as_plain_records() -> Result<()> {
+    let queue = Queue::create()?;
+    let kill = |count| {
+        queue.run("queue add mail", &"reject\n".repeat(count))?;
+        queue.work("--exit", COMMAND)
+    };
+    kill(3)?;
+    queue.await_counts([0, 0, 0, 3]);
+
     queue.run("topic delete mail", "")?;
     queue.run("queue create mail", "")?;
-    queue.await_counts([0, 0, 0, 0]);
+    kill(1)?;
+    queue.await_counts([0, 0, 0, 1]);
+
+    assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 1, "copied": 0, "gone": 0}));
+    assert_eq!(queue.run("consume dlq.mail --exit", "")?.lines().count(), 4);
+    assert!(!queue.run("group list", "")?.contains("redrive"));
     Ok(())
 }
 
@@ -297,7 +313,7 @@ fn a_redrive_goes_on_after_jobs_that_cannot_come_back() -> Result<()> {
     assert!(queue.run("queue create compacted", "").is_err());
     assert!(!queue.run("topic list", "")?.contains("dlq.compacted"));
 
-    assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 1, "copied": 0, "gone": 2}));
+    assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 1, "copied": 0, "gone": 1}));
     assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 0, "copied": 0, "gone": 0}));
     Ok(())
 }

@@ -52,10 +52,11 @@ const ARRANGEMENTS: [(&str, &str); 7] = [
 /// Commands of the administrator, each with a pattern for its line in the audit log.
 const DELETIONS: [(&str, &str); 7] = [
     (
-        "admin config alter --group team --set errors.deadletterqueue.topic.name=dlq.team; admin queue purge team --dead --yes",
-        "clear_dead.*target...2",
+        "admin config alter --group team --set errors.deadletterqueue.topic.name=dlq.team; admin queue add team doomed
+        admin queue work team --exit -- sh -c 'exit 65'; admin queue job team:0:0 --wait 1m; admin queue purge team --dead --yes",
+        "clear_dead.*target...3",
     ),
-    ("admin queue add team first second; admin queue cancel team:0:0", "cancel"),
+    ("admin queue add team first second; admin queue cancel team:0:1", "cancel"),
     ("admin queue purge team --yes", "purge"),
     ("admin queue schedule ticks daily --group team --delete", "delete_schedule"),
     ("admin consume web --group readers --from beginning --exit; admin group delete readers", "group_deleted"),

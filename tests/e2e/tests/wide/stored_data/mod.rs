@@ -3,6 +3,7 @@
 //! `data/recorder` has written `data/release-0.N.tar.gz`. The metadata has the nodes' addresses, so each test has a network of its own.
 
 mod contents;
+mod dead_jobs;
 mod fixture;
 
 use anyhow::{Context as _, Result, ensure};

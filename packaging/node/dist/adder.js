@@ -1,12 +1,15 @@
+"use strict";
 // Adds jobs with one request at a time, which keeps the order of the calls. Calls that wait share the next request.
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { hasStatus } from "./errors.js";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Adder = void 0;
+const promises_1 = require("node:timers/promises");
+const errors_js_1 = require("./errors.js");
 const REQUEST_JOBS_MAX = 1000;
 /** The characters of JSON in a request of several jobs. A job that may be too large for its topic thus goes alone. */
 const REQUEST_LENGTH_MAX = 256 * 1024;
 /** The beginning of a node's message if it has stored a part of a request. */
 const PARTLY_ADDED = /^only \d+ of /;
-export class Adder {
+class Adder {
     #api;
     #waiting = [];
     #sending;
@@ -27,7 +30,7 @@ export class Adder {
     async #sendAll() {
         do {
             // Callers that were just resolved add their next jobs meanwhile.
-            await nextTurn();
+            await (0, promises_1.setImmediate)();
             const waiting = this.#waiting;
             this.#waiting = [];
             await this.#sendInOrder(waiting);
@@ -54,7 +57,7 @@ export class Adder {
                 part.resolve(jobs.splice(0, part.jobs.length));
         }
         catch (error) {
-            if (!hasStatus(error, 400, 413))
+            if (!(0, errors_js_1.hasStatus)(error, 400, 413))
                 throw error;
             // One caller's invalid job must not fail those of the others.
             const isSeparable = parts.length > 1 && !PARTLY_ADDED.test(error.message);
@@ -67,6 +70,7 @@ export class Adder {
         }
     }
 }
+exports.Adder = Adder;
 /** Splits `items` into runs whose jobs fit a request. */
 function* pack(items, jobsOf) {
     let run = { items: [], jobs: 0, length: 0 };

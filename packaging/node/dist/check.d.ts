@@ -1,5 +1,5 @@
 /** Throws unless `options` is an object with only `known` options. One that is `undefined` counts as absent. */
-export declare function checkOptions(what: string, options: unknown, known: readonly string[], hints?: Map<string, string>): void;
+export declare function checkOptions(what: string, options: unknown, known: readonly string[]): void;
 export declare function integer(name: string, value: unknown, min: number, max?: number): number;
 /** Replaces halves of surrogate pairs. They are not UTF-8, so a node would reject the whole request. */
 export declare function text(name: string, value: unknown): string;

@@ -1,28 +1,32 @@
+"use strict";
 // The choice of a node, and retries at the others.
-import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
-import { parseConnection } from "./connection.js";
-import { Endpoint } from "./endpoint.js";
-import { isRetriable } from "./errors.js";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Cluster = void 0;
+exports.pauseMs = pauseMs;
+const node_events_1 = require("node:events");
+const promises_1 = require("node:timers/promises");
+const connection_js_1 = require("./connection.js");
+const endpoint_js_1 = require("./endpoint.js");
+const errors_js_1 = require("./errors.js");
 /** The time for retries while no node has ever responded. The address is probably wrong then. */
 const FIRST_CONTACT_MS = 5000;
 const PAUSE_MS_MIN = 25;
 const PAUSE_MS_MAX = 2000;
 /** The pause after so many failures in a row. Its random part spreads the clients of a failed node. */
-export function pauseMs(failures) {
+function pauseMs(failures) {
     return Math.min(PAUSE_MS_MIN * 2 ** failures, PAUSE_MS_MAX) * (1 - Math.random() / 2);
 }
-export class Cluster {
+class Cluster {
     #endpoints;
     #retryMs;
     #closed = new AbortController();
     #turn = 0;
     constructor(options) {
-        const connection = parseConnection(options);
-        this.#endpoints = connection.urls.map((url) => new Endpoint(url, connection));
+        const connection = (0, connection_js_1.parseConnection)(options);
+        this.#endpoints = connection.urls.map((url) => new endpoint_js_1.Endpoint(url, connection));
         this.#retryMs = connection.retryMs;
         // Any number of calls may pause at once.
-        setMaxListeners(0, this.#closed.signal);
+        (0, node_events_1.setMaxListeners)(0, this.#closed.signal);
     }
     /** The node for the next request. */
     get current() {
@@ -49,7 +53,7 @@ export class Cluster {
                 return await endpoint.send(request);
             }
             catch (error) {
-                if (!isRetriable(error))
+                if (!(0, errors_js_1.isRetriable)(error))
                     throw error;
                 this.leave(endpoint);
                 if (failures >= this.#endpoints.length && performance.now() - began >= this.#patienceMs())
@@ -60,7 +64,7 @@ export class Cluster {
     }
     /** Waits for so long, or until `close`. */
     async pause(ms) {
-        await sleep(ms, undefined, { signal: this.#closed.signal }).catch(() => { });
+        await (0, promises_1.setTimeout)(ms, undefined, { signal: this.#closed.signal }).catch(() => { });
     }
     /** Fails all requests, also later ones. */
     close() {
@@ -73,3 +77,4 @@ export class Cluster {
         return isKnown ? this.#retryMs : Math.min(this.#retryMs, FIRST_CONTACT_MS);
     }
 }
+exports.Cluster = Cluster;

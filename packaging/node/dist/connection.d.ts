@@ -35,4 +35,5 @@ export interface Connection {
     silenceMs: number;
     retryMs: number;
 }
+export declare const CONNECTION_OPTIONS: string[];
 export declare function parseConnection(options?: ConnectionOptions): Connection;

@@ -1,24 +1,25 @@
-// The option `connection`: the addresses of the nodes, and the login.
-import { isIPv6 } from "node:net";
-import { checkOptions, integer, text } from "./check.js";
+"use strict";
+// The connection: the addresses of the nodes, and the login.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.CONNECTION_OPTIONS = exports.PORT_HINT = void 0;
+exports.parseConnection = parseConnection;
+const node_net_1 = require("node:net");
+const check_js_1 = require("./check.js");
 const HTTP_PORT = 9644;
 const REDIS_PORT = 6379;
 const KAFKA_PORT = 9092;
-export const PORT_HINT = `the package needs the port of Ottla's HTTP API, which is ${HTTP_PORT} by default`;
-const ADDRESS = ["host", "port", "url", "nodes"];
-const KNOWN = [...ADDRESS, "username", "password", "tls", "silenceTimeout", "retryTimeout"];
-const IGNORED = ["maxRetriesPerRequest", "enableReadyCheck"];
-export function parseConnection(options = {}) {
-    if (typeof options === "object" && options !== null && "duplicate" in options) {
-        throw new TypeError(`connection must be an object such as { host, port: ${HTTP_PORT} }, not a Redis client`);
-    }
-    checkOptions("connection", options, [...KNOWN, ...IGNORED]);
+exports.PORT_HINT = `the package needs the port of Ottla's HTTP API, which is ${HTTP_PORT} by default`;
+exports.CONNECTION_OPTIONS = [
+    ...["host", "port", "url", "nodes", "username", "password", "tls", "silenceTimeout", "retryTimeout"],
+    ...["maxRetriesPerRequest", "enableReadyCheck"],
+];
+function parseConnection(options = {}) {
     return {
         urls: addresses(options).map((address) => toUrl(address, Boolean(options.tls))),
         authorization: authorization(options),
         tls: options.tls,
-        silenceMs: integer("silenceTimeout", options.silenceTimeout ?? 4000, 8, 3_600_000),
-        retryMs: integer("retryTimeout", options.retryTimeout ?? 60_000, 0),
+        silenceMs: (0, check_js_1.integer)("silenceTimeout", options.silenceTimeout ?? 4000, 8, 3_600_000),
+        retryMs: (0, check_js_1.integer)("retryTimeout", options.retryTimeout ?? 60_000, 0),
     };
 }
 function addresses({ host, port, url, nodes }) {
@@ -36,24 +37,24 @@ function toUrl(address, hasTls) {
     const url = URL.canParse(written) ? new URL(written) : undefined;
     // These messages do not repeat the URL, which may contain a password.
     if (url?.protocol !== "https:" && url?.protocol !== "http:") {
-        throw new TypeError(`a node's address must be a URL with http:// or https://, or a host and a port: ${PORT_HINT}`);
+        throw new TypeError(`a node's address must be a URL with http:// or https://, or a host and a port: ${exports.PORT_HINT}`);
     }
     if (url.username || url.password)
         throw new TypeError("give username and password as options, not in the URL");
     if (hasTls && url.protocol === "http:")
         throw new TypeError(`${url.origin} must begin with https:// if there is tls`);
     if (Number(url.port) === REDIS_PORT)
-        throw new TypeError(`port ${REDIS_PORT} is for Redis clients: ${PORT_HINT}`);
+        throw new TypeError(`port ${REDIS_PORT} is for Redis clients: ${exports.PORT_HINT}`);
     if (Number(url.port) === KAFKA_PORT)
-        throw new TypeError(`port ${KAFKA_PORT} is for Kafka clients: ${PORT_HINT}`);
+        throw new TypeError(`port ${KAFKA_PORT} is for Kafka clients: ${exports.PORT_HINT}`);
     return url;
 }
 function join(address, hasTls) {
-    checkOptions("node", address, ["host", "port"]);
-    const host = text("host", address.host ?? "localhost");
+    (0, check_js_1.checkOptions)("node", address, ["host", "port"]);
+    const host = (0, check_js_1.text)("host", address.host ?? "localhost");
     // A port from an environment variable is a string.
-    const port = integer("port", Number(address.port ?? HTTP_PORT), 1, 65_535);
-    return `${hasTls ? "https" : "http"}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+    const port = (0, check_js_1.integer)("port", Number(address.port ?? HTTP_PORT), 1, 65_535);
+    return `${hasTls ? "https" : "http"}://${(0, node_net_1.isIPv6)(host) ? `[${host}]` : host}:${port}`;
 }
 function authorization({ username, password }) {
     if (!username && !password)

@@ -1,3 +1,4 @@
+"use strict";
 // Requests to one node, over connections that are kept alive.
 //
 // A node may take 15 s to respond during a failover, so a slow response does not show that it hangs. If there are other
@@ -5,11 +6,16 @@
 //
 // Time is counted in ticks of a timer. A processor that blocks the event loop then costs one tick, and does not time
 // out responses that have long arrived.
-import http from "node:http";
-import https from "node:https";
-import { urlToHttpOptions } from "node:url";
-import { PORT_HINT } from "./connection.js";
-import { RequestError, rejection } from "./errors.js";
+var __importDefault = (this && this.__importDefault) || function (mod) {
+    return (mod && mod.__esModule) ? mod : { "default": mod };
+};
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Endpoint = void 0;
+const node_http_1 = __importDefault(require("node:http"));
+const node_https_1 = __importDefault(require("node:https"));
+const node_url_1 = require("node:url");
+const connection_js_1 = require("./connection.js");
+const errors_js_1 = require("./errors.js");
 /** The ticks in `silenceTimeout`. */
 const SILENT_TICKS_MAX = 8;
 const SILENT_TICKS_TO_PROBE = 3;
@@ -20,7 +26,7 @@ const IDLE_MS = 60_000;
 /** Errors that no retry mends: the other side does not speak HTTP or TLS, or has the wrong certificate. */
 const WRONG_PROTOCOL = /^(HPE_|EPROTO$|ERR_SSL_)/;
 const WRONG_CERTIFICATE = /CERT|^UNABLE_TO_/;
-export class Endpoint {
+class Endpoint {
     #origin;
     #prefix;
     #transport;
@@ -34,11 +40,11 @@ export class Endpoint {
     #silentTicks = 0;
     #hasResponded = false;
     constructor(url, { urls, authorization, tls, silenceMs }) {
-        const { hostname, port } = urlToHttpOptions(url);
+        const { hostname, port } = (0, node_url_1.urlToHttpOptions)(url);
         const headers = { "content-type": "application/json", ...(authorization && { authorization }) };
         this.#origin = url.origin;
         this.#prefix = url.pathname.replace(/\/$/, "");
-        this.#transport = url.protocol === "https:" ? https : http;
+        this.#transport = url.protocol === "https:" ? node_https_1.default : node_http_1.default;
         this.#agent = new this.#transport.Agent({ ...tls, keepAlive: true, timeout: IDLE_MS });
         this.#options = { hostname, port, headers, agent: this.#agent };
         this.#tickMs = silenceMs / SILENT_TICKS_MAX;
@@ -57,9 +63,9 @@ export class Endpoint {
         if (status === 200 && json)
             return json;
         if (status === 307)
-            throw rejection(status, `${this.#origin} redirects; a node with a login needs the option tls`);
+            throw (0, errors_js_1.rejection)(status, `${this.#origin} redirects; a node with a login needs the option tls`);
         const foreign = `${this.#origin} responded with status ${status} and ${JSON.stringify(body.slice(0, 200))}`;
-        throw rejection(status, typeof json?.message === "string" ? json.message : foreign);
+        throw (0, errors_js_1.rejection)(status, typeof json?.message === "string" ? json.message : foreign);
     }
     /** Fails the requests in flight, and closes all connections. */
     close() {
@@ -106,11 +112,12 @@ export class Endpoint {
         const code = cause.code ?? "";
         const isWrongCertificate = WRONG_CERTIFICATE.test(code);
         const retriable = !isWrongCertificate && !WRONG_PROTOCOL.test(code);
-        const hint = isWrongCertificate ? "`tls: { ca }` names the certificate's authority" : PORT_HINT;
+        const hint = isWrongCertificate ? "`tls: { ca }` names the certificate's authority" : connection_js_1.PORT_HINT;
         const message = `no HTTP response from ${this.#origin}: ${cause.message.trim() || code}`;
-        return new RequestError(this.#hasResponded ? message : `${message}; ${hint}`, { code, retriable, cause });
+        return new errors_js_1.RequestError(this.#hasResponded ? message : `${message}; ${hint}`, { code, retriable, cause });
     }
 }
+exports.Endpoint = Endpoint;
 function parseObject(body) {
     try {
         const json = JSON.parse(body);

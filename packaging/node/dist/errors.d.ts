@@ -1,7 +1,3 @@
-/** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
-export declare class UnrecoverableError extends Error {
-    name: string;
-}
 interface Failure {
     status?: number;
     code?: string;

@@ -1,11 +1,15 @@
+"use strict";
 // The errors of the package.
-import { inspect } from "node:util";
-/** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
-export class UnrecoverableError extends Error {
-    name = "UnrecoverableError";
-}
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.RequestError = void 0;
+exports.rejection = rejection;
+exports.isRetriable = isRetriable;
+exports.hasStatus = hasStatus;
+exports.unless = unless;
+exports.toError = toError;
+const node_util_1 = require("node:util");
 /** A request that a node has rejected, or that got no response. */
-export class RequestError extends Error {
+class RequestError extends Error {
     name = "RequestError";
     /** The HTTP status, if there was a response: for example 403 without an ACL, or 429 for a full queue. */
     status;
@@ -20,18 +24,19 @@ export class RequestError extends Error {
         this.retriable = retriable;
     }
 }
+exports.RequestError = RequestError;
 /** The error for a response with this status. */
-export function rejection(status, message) {
+function rejection(status, message) {
     return new RequestError(message, { status, retriable: [408, 502, 503, 504].includes(status) });
 }
-export function isRetriable(error) {
+function isRetriable(error) {
     return error instanceof RequestError && error.retriable;
 }
-export function hasStatus(error, ...statuses) {
+function hasStatus(error, ...statuses) {
     return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
 }
 /** Resolves with `undefined` if `request` is rejected with one of `statuses`. */
-export async function unless(statuses, request) {
+async function unless(statuses, request) {
     try {
         return await request;
     }
@@ -42,9 +47,9 @@ export async function unless(statuses, request) {
     }
 }
 /** JavaScript can throw any value. */
-export function toError(thrown) {
+function toError(thrown) {
     // Under Jest, the errors of Node itself have another `Error`.
     if (thrown instanceof Error || Error.isError(thrown))
         return thrown;
-    return new Error(typeof thrown === "string" ? thrown : inspect(thrown), { cause: thrown });
+    return new Error(typeof thrown === "string" ? thrown : (0, node_util_1.inspect)(thrown), { cause: thrown });
 }

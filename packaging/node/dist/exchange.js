@@ -1,3 +1,4 @@
+"use strict";
 // Decides which requests a worker sends: it trades finished jobs for new ones.
 //
 // One take is in flight at a time, for no more jobs than there are free slots. It carries the acknowledgements, so a busy
@@ -6,19 +7,21 @@
 //
 // A take without a response may hold jobs. The next one repeats its id, and so gets them. A worker that wants no more
 // jobs repeats it too, and gives them back.
-import { randomUUID } from "node:crypto";
-import { pauseMs } from "./cluster.js";
-import { Hold } from "./hold.js";
-import { Outbox } from "./outbox.js";
-import { JOBS_MAX } from "./take.js";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Exchange = exports.GIVEN_BACK = void 0;
+const node_crypto_1 = require("node:crypto");
+const cluster_js_1 = require("./cluster.js");
+const hold_js_1 = require("./hold.js");
+const outbox_js_1 = require("./outbox.js");
+const take_js_1 = require("./take.js");
 /** The tries at each node to learn the jobs of a lost take, before a worker pauses or closes without them. */
 const RECALLS_MAX = 3;
-export const GIVEN_BACK = { verdict: { verdict: "defer" }, onConfirmed() { } };
-export class Exchange {
+exports.GIVEN_BACK = { verdict: { verdict: "defer" }, onConfirmed() { } };
+class Exchange {
     #taker;
     #runner;
     #running = new Map();
-    #outbox = new Outbox();
+    #outbox = new outbox_js_1.Outbox();
     #idleWaiters = [];
     #intake = "ready";
     /** The take that is waiting for a job. */
@@ -80,7 +83,7 @@ export class Exchange {
         // A job keeps its slot until its acknowledgement is sent.
         const free = this.#runner.slots() - this.#running.size - (this.#outbox.size - entries.length);
         if (free > 0)
-            void this.#take(entries, Math.min(free, JOBS_MAX));
+            void this.#take(entries, Math.min(free, take_js_1.JOBS_MAX));
         else if (this.#lost && this.#runner.slots() <= this.#running.size)
             this.#recall(this.#lost);
     }
@@ -98,7 +101,7 @@ export class Exchange {
     }
     async #take(entries, max) {
         const endpoint = this.#taker.cluster.current;
-        const id = this.#lost?.id ?? randomUUID();
+        const id = this.#lost?.id ?? (0, node_crypto_1.randomUUID)();
         const waitMs = max > 0 ? this.#runner.onTaking(entries.length === 0) : 0;
         const hangUp = waitMs > 0 ? new AbortController() : undefined;
         this.#intake = "taking";
@@ -140,26 +143,26 @@ export class Exchange {
         this.#taker.cluster.leave(endpoint);
         this.#runner.onError(error);
         this.wake();
-        await this.#taker.cluster.pause(pauseMs(++this.#failedTakes));
+        await this.#taker.cluster.pause((0, cluster_js_1.pauseMs)(++this.#failedTakes));
     }
     async #settle(errors) {
         const outbox = this.#outbox;
         outbox.isBusy = true;
         outbox.settle(await errors);
         if (outbox.failures > 0)
-            await this.#taker.cluster.pause(pauseMs(outbox.failures));
+            await this.#taker.cluster.pause((0, cluster_js_1.pauseMs)(outbox.failures));
         outbox.isBusy = false;
         this.wake();
     }
     #onJobs({ jobs }, max) {
         if (jobs.length === 0)
             return;
-        const hold = new Hold(this.#taker, jobs, (error) => this.#runner.onError(error));
+        const hold = new hold_js_1.Hold(this.#taker, jobs, (error) => this.#runner.onError(error));
         for (const job of jobs)
             this.#running.set(job, hold);
         // A repeat returns all jobs of its take, even if the worker has fewer slots by now.
         for (const [index, job] of jobs.entries()) {
-            void this.#finish(job, index < max ? this.#runner.run(job) : GIVEN_BACK, hold);
+            void this.#finish(job, index < max ? this.#runner.run(job) : exports.GIVEN_BACK, hold);
         }
     }
     async #finish(job, running, hold) {
@@ -178,3 +181,4 @@ export class Exchange {
         this.#outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until, settle });
     }
 }
+exports.Exchange = Exchange;

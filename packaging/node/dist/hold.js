@@ -1,5 +1,8 @@
+"use strict";
 // Renews the locks on the jobs of one take while they run.
-export class Hold {
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Hold = void 0;
+class Hold {
     #taker;
     #lockMs;
     #report;
@@ -51,3 +54,4 @@ export class Hold {
         }
     }
 }
+exports.Hold = Hold;

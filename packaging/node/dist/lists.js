@@ -1,56 +1,17 @@
+"use strict";
 // The lists of a queue, whose pages are fetched as they are needed.
-import { integer } from "./check.js";
-import { rejection } from "./errors.js";
-import { jobOfRecord, jobOfStatus } from "./job.js";
-import { headerValue } from "./job-options.js";
-import { decodeSchedule } from "./scheduler.js";
-export async function* listJobs(api, state) {
-    for await (const { items } of pages(api, "/jobs", { state })) {
-        for (const job of items) {
-            yield jobOfStatus(api, { ...job, record: job.record && (await whole(api, api.topic, job.record)) });
-        }
-    }
-}
-export async function* listDeadJobs(api) {
-    for await (const { items, dead_letter_topic } of pages(api, "/dead")) {
-        for (const { record } of items) {
-            const letter = await whole(api, dead_letter_topic, record);
-            const fact = (name) => headerValue(letter.headers, `__dlq.errors.${name}`);
-            // A group has one list for all its topics.
-            if (fact("topic") !== api.topic)
-                continue;
-            const job = jobOfRecord(api, `${api.topic}:${fact("partition")}:${fact("offset")}`, letter);
-            job.attemptsMade = Number(fact("delivery.count") ?? 0);
-            job.failedReason = fact("reason") ?? fact("message");
-            yield job;
-        }
-    }
-}
-export async function* listSchedulers(api) {
-    for await (const { items } of pages(api, "/schedules"))
-        yield* items.map(decodeSchedule);
-}
-/** The items from the index `start` to `end`, which is included. -1 means the last. */
-export async function slice(items, start, end) {
-    integer("start", start, 0);
-    integer("end", end, -1);
-    const found = [];
-    let index = 0;
-    for await (const item of items) {
-        if (index >= start)
-            found.push(item);
-        if (index++ === end)
-            break;
-    }
-    return found;
-}
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.checkAvailable = checkAvailable;
+exports.pages = pages;
+exports.whole = whole;
+const errors_js_1 = require("./errors.js");
 /** Throws if a list or a count lacks the jobs of some partitions. */
-export function checkAvailable(unavailable = []) {
+function checkAvailable(unavailable = []) {
     if (unavailable.length === 0)
         return;
-    throw rejection(503, `the leaders of these partitions do not respond: ${unavailable.join(", ")}`);
+    throw (0, errors_js_1.rejection)(503, `the leaders of these partitions do not respond: ${unavailable.join(", ")}`);
 }
-export async function* pages(api, route, query = {}) {
+async function* pages(api, route, query = {}) {
     let cursor;
     do {
         const page = await api.call("GET", route, undefined, { ...query, cursor });
@@ -60,7 +21,7 @@ export async function* pages(api, route, query = {}) {
     } while (cursor !== undefined);
 }
 /** The records of a page share its size, so a large one is truncated there. */
-export async function whole(api, topic, record) {
+async function whole(api, topic, record) {
     if (!record.truncated)
         return record;
     const path = `/api/v1/topics/${topic}/partitions/${record.partition}/records/${record.offset}`;

@@ -1,8 +1,11 @@
+"use strict";
 // Acknowledgements that can share a request. One is in flight at a time, and the others gather for the next.
-import { JOBS_MAX } from "./take.js";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Outbox = void 0;
+const take_js_1 = require("./take.js");
 /** The characters of reasons and results in a request. JSON takes up to six bytes for each, and a body has 256 KiB. */
 const NOTES_LENGTH_MAX = 32 * 1024;
-export class Outbox {
+class Outbox {
     /** The requests in a row that have left acknowledgements in doubt. */
     failures = 0;
     /** True during a request with its entries, and during the pause after a failed one. */
@@ -20,7 +23,7 @@ export class Outbox {
         if (this.isBusy)
             return [];
         let length = 0;
-        return this.#entries.slice(0, JOBS_MAX).filter(({ acknowledgement: { reason, result } }) => {
+        return this.#entries.slice(0, take_js_1.JOBS_MAX).filter(({ acknowledgement: { reason, result } }) => {
             length += (reason ?? result ?? "").length;
             return length <= NOTES_LENGTH_MAX;
         });
@@ -40,3 +43,4 @@ export class Outbox {
         this.failures = inDoubt.length > 0 ? this.failures + 1 : 0;
     }
 }
+exports.Outbox = Outbox;

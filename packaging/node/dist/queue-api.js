@@ -1,39 +1,35 @@
+"use strict";
 // The routes of one queue. The first call creates the queue if it is missing.
-import { inspect } from "node:util";
-import { optional, text } from "./check.js";
-import { Cluster } from "./cluster.js";
-import { hasStatus, unless } from "./errors.js";
-import { Turns } from "./turns.js";
-import { warnOnce } from "./warn.js";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.QueueApi = void 0;
+const node_util_1 = require("node:util");
+const cluster_js_1 = require("./cluster.js");
+const errors_js_1 = require("./errors.js");
+const turns_js_1 = require("./turns.js");
+const warn_js_1 = require("./warn.js");
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 /** The routes of one job or schedule, whose 404 does not show that the queue is missing. */
 const ITEM_ROUTE = /^\/(job$|jobs\/|schedules\/)/;
-const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
 /** Each call in flight needs a connection, and thousands of them would use up those of a node. */
 const CALLS_MAX = 64;
 /** The options by the settings that store them. */
 const OPTION_NAMES = { order_by_key: "orderByKey", rate: "limiter", lock_ms: "lockDuration" };
-export const BASE_OPTIONS = ["connection", "shareGroup", "orderByKey"];
-export class QueueApi {
+class QueueApi {
     topic;
     cluster;
-    #group;
+    /** Missing for the group that has the topic's name. */
+    shareGroup;
     #settings;
-    #recreates;
-    #keepsLowerRate;
-    #turns = new Turns(CALLS_MAX);
+    #turns = new turns_js_1.Turns(CALLS_MAX);
     #ready;
-    constructor(name, options, setUp = {}) {
-        const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
-        if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
-            throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
+    constructor(name, { connection, shareGroup, orderByKey }, setUp = {}) {
+        if (!TOPIC_NAME.test(name)) {
+            throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${(0, node_util_1.inspect)(name)}`);
         }
         this.topic = name;
-        this.cluster = new Cluster(options.connection);
-        this.#group = optional(options.shareGroup, (group) => text("shareGroup", group));
-        this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
-        this.#recreates = recreates;
-        this.#keepsLowerRate = keepsLowerRate;
+        this.cluster = new cluster_js_1.Cluster(connection);
+        this.shareGroup = shareGroup === name ? undefined : shareGroup;
+        this.#settings = { order_by_key: orderByKey, ...setUp };
     }
     /** Resolves once the queue is set up. After a failure, the next call begins again. */
     ready() {
@@ -49,17 +45,9 @@ export class QueueApi {
     }
     /** The path of a `route` below that of the queue. */
     path(route, query = {}) {
-        const given = Object.entries({ group: this.#group, ...query }).filter(([, value]) => value !== undefined);
+        const given = Object.entries({ group: this.shareGroup, ...query }).filter(([, value]) => value !== undefined);
         const search = given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
         return `/api/v1/queues/${this.topic}${route}${search && "?"}${search}`;
-    }
-    /** The route of the job with this `id`. */
-    jobRoute(id) {
-        const parts = JOB_ID.exec(String(id))?.groups;
-        if (parts?.topic === this.topic)
-            return `/jobs/${parts.partition}/${parts.offset}`;
-        const form = `${this.topic}:PARTITION:OFFSET`;
-        throw new TypeError(`${inspect(id)} is not a job's id, which is ${form}; use \`job.id\`, not the option \`jobId\``);
     }
     async call(method, route, body, query = {}) {
         const request = { method, path: this.path(route, query), body, waitMs: 1000 * Number(query.wait ?? 0) };
@@ -70,7 +58,7 @@ export class QueueApi {
             return await send();
         }
         catch (error) {
-            if (!this.#recreates || !hasStatus(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route)))
+            if (!(0, errors_js_1.hasStatus)(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route)))
                 throw error;
             this.forget();
             await this.ready();
@@ -90,32 +78,31 @@ export class QueueApi {
     /** Changes nothing of an existing queue but the settings that the options name. */
     async #setUp() {
         const queue = await this.#describe();
-        const { rate, ...others } = this.#settings;
-        const wanted = this.#keepsLowerRate ? others : this.#settings;
+        const { rate, ...wanted } = this.#settings;
         try {
             // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
             const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
             const { settings } = actual;
-            if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings))
+            if (rate && this.#shouldStore(rate, settings))
                 await this.#put({ rate });
         }
         catch (error) {
             // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
-            if (!hasStatus(error, 403) || queue?.settings)
+            if (!(0, errors_js_1.hasStatus)(error, 403) || queue?.settings)
                 throw error;
             this.#warnOfUnstored(error);
         }
     }
     /** The queue, if it exists and this user may see it. */
     #describe() {
-        return unless([403, 404], this.cluster.send({ method: "GET", path: this.path("") }));
+        return (0, errors_js_1.unless)([403, 404], this.cluster.send({ method: "GET", path: this.path("") }));
     }
     #warnOfUnstored(error) {
         for (const [setting, option] of Object.entries(OPTION_NAMES)) {
             if (this.#settings[setting] === undefined)
                 continue;
             const effect = `the option ${option} has no effect unless the queue ${this.topic} has that setting already`;
-            warnOnce("OTTLA_SETTING_NOT_STORED", `${effect}, because this user may not store it: ${error.message}`);
+            (0, warn_js_1.warnOnce)("OTTLA_SETTING_NOT_STORED", `${effect}, because this user may not store it: ${error.message}`);
         }
     }
     /** A queue has one rate, which may be an operator's. So a worker only lowers it, and warns if it asks for more. */
@@ -131,8 +118,8 @@ export class QueueApi {
         return excess < 0;
     }
 }
-function isSatisfied({ order_by_key, rate, lock_ms }, actual) {
+exports.QueueApi = QueueApi;
+function isSatisfied({ order_by_key, lock_ms }, actual) {
     const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
-    const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
-    return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
+    return hasOrder && (lock_ms === undefined || lock_ms === actual?.lock_ms);
 }

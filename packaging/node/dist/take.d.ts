@@ -5,8 +5,6 @@ import type { QueueApi } from "./queue-api.js";
 import type * as wire from "./wire.js";
 /** The most jobs that a node hands out with one take. */
 export declare const JOBS_MAX = 100;
-/** The longest wait of a long poll. */
-export declare const POLL_MS = 15000;
 export interface Take {
     acknowledge: wire.Acknowledgement[];
     /** The most jobs to take; 0 for none. */
@@ -29,10 +27,9 @@ export interface Taken {
 export declare class Taker {
     #private;
     readonly cluster: Cluster;
-    constructor(api: QueueApi, name?: string);
+    constructor(api: QueueApi, name: string);
     /** Sends the request to `endpoint` once. */
     take(endpoint: Endpoint, { acknowledge, max, id, wait }: Take): Promise<Taken>;
     /** Sends acknowledgements by themselves. Resolves with the error of each. */
     acknowledge(acknowledge: wire.Acknowledgement[]): Promise<Taken["errors"]>;
 }
-export declare function defaultWorkerName(): string;

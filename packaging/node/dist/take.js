@@ -1,16 +1,17 @@
+"use strict";
 // The one request of a worker: it acknowledges or renews jobs, and then takes others.
-import { randomBytes } from "node:crypto";
-import { hostname } from "node:os";
-import { rejection } from "./errors.js";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Taker = exports.JOBS_MAX = void 0;
+const errors_js_1 = require("./errors.js");
 /** The most jobs that a node hands out with one take. */
-export const JOBS_MAX = 100;
+exports.JOBS_MAX = 100;
 /** The longest wait of a long poll. */
-export const POLL_MS = 15_000;
-export class Taker {
+const POLL_MS = 15_000;
+class Taker {
     cluster;
     #api;
     #name;
-    constructor(api, name = defaultWorkerName()) {
+    constructor(api, name) {
         this.cluster = api.cluster;
         this.#api = api;
         this.#name = name;
@@ -19,7 +20,7 @@ export class Taker {
     async take(endpoint, { acknowledge, max, id, wait }) {
         // Destroyed agents would still open connections.
         if (this.cluster.isClosed)
-            throw rejection(410, "the worker is closed");
+            throw (0, errors_js_1.rejection)(410, "the worker is closed");
         const waitMs = wait && Math.min(wait.ms, POLL_MS);
         const query = { max, wait: waitMs && waitMs / 1000, id, worker: this.#name };
         const response = await endpoint.send({
@@ -44,9 +45,7 @@ export class Taker {
         return errors;
     }
 }
-export function defaultWorkerName() {
-    return `${hostname()}-${process.pid}-${randomBytes(2).toString("hex")}`;
-}
+exports.Taker = Taker;
 function errorOf({ status, error }) {
-    return status === 200 ? undefined : rejection(status, error?.message ?? `status ${status}`);
+    return status === 200 ? undefined : (0, errors_js_1.rejection)(status, error?.message ?? `status ${status}`);
 }

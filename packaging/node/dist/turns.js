@@ -1,5 +1,8 @@
+"use strict";
 // Limits the tasks that run at a time. The others wait in the order of their calls.
-export class Turns {
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Turns = void 0;
+class Turns {
     #free;
     #waiting = [];
     constructor(count) {
@@ -22,3 +25,4 @@ export class Turns {
         }
     }
 }
+exports.Turns = Turns;

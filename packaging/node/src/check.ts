@@ -2,40 +2,22 @@
 
 import { inspect } from "node:util";
 
-const FLOWS = "there are no flows; add the next job from the processor";
-const LOCKS = "the lock is a setting of the queue (`ottla queue create --lock`), and is renewed automatically";
-const STALLS = "a job whose lock ends uses up one of its `attempts`";
-
-/** Options of BullMQ and ioredis, and what replaces them. */
+/** Options of ioredis, and what replaces them. */
 const HINTS = new Map([
-  ["priority", 'import from "ottla/bullmq"'],
-  ["lifo", "jobs are delivered from the oldest"],
-  ["repeat", "use `queue.upsertJobScheduler`"],
-  ["parent", FLOWS],
-  ["failParentOnFailure", FLOWS],
-  ["prefix", "put the prefix into the queue's name"],
-  ["keyPrefix", "put the prefix into the queue's name"],
-  ["db", "there are no numbered databases; use other queue names"],
+  ["keyPrefix", "give the queue a `prefix`"],
+  ["db", "there are no numbered databases; give the queue a `prefix`"],
   ["sentinels", "list the cluster's nodes in `nodes`"],
   ["retryStrategy", "`retryTimeout` limits the retries"],
-  ["lockDuration", LOCKS],
-  ["lockRenewTime", LOCKS],
-  ["stalledInterval", STALLS],
-  ["maxStalledCount", STALLS],
-  ["settings", "there are no custom strategies; a backoff is `fixed` or `exponential`"],
-  ["jitter", "set the group's `share.retry.backoff.jitter`"],
-  ["ttl", "the window is the topic's `queue.unique.window.ms`"],
-  ["useWorkerThreads", "a processor is a function in this thread"],
 ]);
 
 /** Throws unless `options` is an object with only `known` options. One that is `undefined` counts as absent. */
-export function checkOptions(what: string, options: unknown, known: readonly string[], hints = HINTS): void {
+export function checkOptions(what: string, options: unknown, known: readonly string[]): void {
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
     throw new TypeError(`the ${what} options must be an object`);
   }
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || known.includes(name)) continue;
-    const hint = hints.get(name) ?? `the options are ${known.join(", ")}`;
+    const hint = HINTS.get(name) ?? `the options are ${known.join(", ")}`;
     throw new TypeError(`ottla does not support the ${what} option "${name}": ${hint}`);
   }
 }

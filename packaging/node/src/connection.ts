@@ -1,4 +1,4 @@
-// The option `connection`: the addresses of the nodes, and the login.
+// The connection: the addresses of the nodes, and the login.
 
 import { isIPv6 } from "node:net";
 import type { ConnectionOptions as TlsOptions } from "node:tls";
@@ -46,15 +46,12 @@ export interface Connection {
   retryMs: number;
 }
 
-const ADDRESS = ["host", "port", "url", "nodes"];
-const KNOWN = [...ADDRESS, "username", "password", "tls", "silenceTimeout", "retryTimeout"];
-const IGNORED = ["maxRetriesPerRequest", "enableReadyCheck"];
+export const CONNECTION_OPTIONS = [
+  ...["host", "port", "url", "nodes", "username", "password", "tls", "silenceTimeout", "retryTimeout"],
+  ...["maxRetriesPerRequest", "enableReadyCheck"],
+];
 
 export function parseConnection(options: ConnectionOptions = {}): Connection {
-  if (typeof options === "object" && options !== null && "duplicate" in options) {
-    throw new TypeError(`connection must be an object such as { host, port: ${HTTP_PORT} }, not a Redis client`);
-  }
-  checkOptions("connection", options, [...KNOWN, ...IGNORED]);
   return {
     urls: addresses(options).map((address) => toUrl(address, Boolean(options.tls))),
     authorization: authorization(options),

@@ -2,11 +2,6 @@
 
 import { inspect } from "node:util";
 
-/** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
-export class UnrecoverableError extends Error {
-  override name = "UnrecoverableError";
-}
-
 interface Failure {
   status?: number;
   code?: string;

@@ -2,7 +2,6 @@
 
 import { inspect } from "node:util";
 
-import { optional, text } from "./check.js";
 import { Cluster } from "./cluster.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { Request } from "./endpoint.js";
@@ -14,7 +13,6 @@ import type * as wire from "./wire.js";
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 /** The routes of one job or schedule, whose 404 does not show that the queue is missing. */
 const ITEM_ROUTE = /^\/(job$|jobs\/|schedules\/)/;
-const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
 
 /** Each call in flight needs a connection, and thousands of them would use up those of a node. */
 const CALLS_MAX = 64;
@@ -22,16 +20,12 @@ const CALLS_MAX = 64;
 /** The options by the settings that store them. */
 const OPTION_NAMES = { order_by_key: "orderByKey", rate: "limiter", lock_ms: "lockDuration" };
 
-/** The options that `Queue` and `Worker` share. */
-export interface QueueBaseOptions {
+/** The options of a backend, which apply to each of its queues. */
+export interface BackendOptions {
   connection?: ConnectionOptions;
-  /** The share group. By default it has the queue's name. */
   shareGroup?: string;
-  /** Runs the jobs of one `group.id` one at a time and in order. It is stored as a setting of the queue. */
   orderByKey?: boolean;
 }
-
-export const BASE_OPTIONS = ["connection", "shareGroup", "orderByKey"];
 
 export type Query = Record<string, string | number | undefined>;
 
@@ -39,35 +33,27 @@ export type Query = Record<string, string | number | undefined>;
 export interface SetUp {
   rate?: wire.Rate;
   lock_ms?: number;
-  /** True to create the queue again after its deletion. */
-  recreates?: boolean;
-  /** True to keep a lower rate, which may be BullMQ's global rate limit. */
-  keepsLowerRate?: boolean;
 }
 
-type Wanted = Pick<SetUp, "rate" | "lock_ms"> & Pick<wire.Settings, "order_by_key">;
+type Wanted = SetUp & Pick<wire.Settings, "order_by_key">;
 
 export class QueueApi {
   readonly topic: string;
   readonly cluster: Cluster;
-  readonly #group: string | undefined;
+  /** Missing for the group that has the topic's name. */
+  readonly shareGroup: string | undefined;
   readonly #settings: Wanted;
-  readonly #recreates: boolean;
-  readonly #keepsLowerRate: boolean;
   readonly #turns = new Turns(CALLS_MAX);
   #ready: Promise<void> | undefined;
 
-  constructor(name: string, options: QueueBaseOptions, setUp: SetUp = {}) {
-    const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
-    if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
+  constructor(name: string, { connection, shareGroup, orderByKey }: BackendOptions, setUp: SetUp = {}) {
+    if (!TOPIC_NAME.test(name)) {
       throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
     }
     this.topic = name;
-    this.cluster = new Cluster(options.connection);
-    this.#group = optional(options.shareGroup, (group) => text("shareGroup", group));
-    this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
-    this.#recreates = recreates;
-    this.#keepsLowerRate = keepsLowerRate;
+    this.cluster = new Cluster(connection);
+    this.shareGroup = shareGroup === name ? undefined : shareGroup;
+    this.#settings = { order_by_key: orderByKey, ...setUp };
   }
 
   /** Resolves once the queue is set up. After a failure, the next call begins again. */
@@ -86,17 +72,9 @@ export class QueueApi {
 
   /** The path of a `route` below that of the queue. */
   path(route: string, query: Query = {}): string {
-    const given = Object.entries({ group: this.#group, ...query }).filter(([, value]) => value !== undefined);
+    const given = Object.entries({ group: this.shareGroup, ...query }).filter(([, value]) => value !== undefined);
     const search = given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
     return `/api/v1/queues/${this.topic}${route}${search && "?"}${search}`;
-  }
-
-  /** The route of the job with this `id`. */
-  jobRoute(id: string | undefined): string {
-    const parts = JOB_ID.exec(String(id))?.groups;
-    if (parts?.topic === this.topic) return `/jobs/${parts.partition}/${parts.offset}`;
-    const form = `${this.topic}:PARTITION:OFFSET`;
-    throw new TypeError(`${inspect(id)} is not a job's id, which is ${form}; use \`job.id\`, not the option \`jobId\``);
   }
 
   async call<T>(method: Request["method"], route: string, body?: string, query: Query = {}): Promise<T> {
@@ -108,7 +86,7 @@ export class QueueApi {
     try {
       return await send();
     } catch (error) {
-      if (!this.#recreates || !hasStatus(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route))) throw error;
+      if (!hasStatus(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route))) throw error;
       this.forget();
       await this.ready();
       return send();
@@ -130,13 +108,12 @@ export class QueueApi {
   /** Changes nothing of an existing queue but the settings that the options name. */
   async #setUp(): Promise<void> {
     const queue = await this.#describe();
-    const { rate, ...others } = this.#settings;
-    const wanted = this.#keepsLowerRate ? others : this.#settings;
+    const { rate, ...wanted } = this.#settings;
     try {
       // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
       const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
       const { settings } = actual;
-      if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await this.#put({ rate });
+      if (rate && this.#shouldStore(rate, settings)) await this.#put({ rate });
     } catch (error) {
       // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
       if (!hasStatus(error, 403) || queue?.settings) throw error;
@@ -170,8 +147,7 @@ export class QueueApi {
   }
 }
 
-function isSatisfied({ order_by_key, rate, lock_ms }: Wanted, actual: wire.Queue["settings"]): boolean {
+function isSatisfied({ order_by_key, lock_ms }: Wanted, actual: wire.Queue["settings"]): boolean {
   const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
-  const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
-  return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
+  return hasOrder && (lock_ms === undefined || lock_ms === actual?.lock_ms);
 }

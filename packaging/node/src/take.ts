@@ -1,8 +1,5 @@
 // The one request of a worker: it acknowledges or renews jobs, and then takes others.
 
-import { randomBytes } from "node:crypto";
-import { hostname } from "node:os";
-
 import type { Cluster } from "./cluster.js";
 import type { Endpoint } from "./endpoint.js";
 import { type RequestError, rejection } from "./errors.js";
@@ -13,7 +10,7 @@ import type * as wire from "./wire.js";
 export const JOBS_MAX = 100;
 
 /** The longest wait of a long poll. */
-export const POLL_MS = 15_000;
+const POLL_MS = 15_000;
 
 export interface Take {
   acknowledge: wire.Acknowledgement[];
@@ -38,7 +35,7 @@ export class Taker {
   readonly #api: QueueApi;
   readonly #name: string;
 
-  constructor(api: QueueApi, name = defaultWorkerName()) {
+  constructor(api: QueueApi, name: string) {
     this.cluster = api.cluster;
     this.#api = api;
     this.#name = name;
@@ -74,10 +71,6 @@ export class Taker {
     if (errors.some((error) => error?.retriable)) this.cluster.leave(endpoint);
     return errors;
   }
-}
-
-export function defaultWorkerName(): string {
-  return `${hostname()}-${process.pid}-${randomBytes(2).toString("hex")}`;
 }
 
 function errorOf({ status, error }: wire.Status): RequestError | undefined {

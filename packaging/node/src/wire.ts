@@ -20,7 +20,6 @@ export interface NewJob {
   value: string;
   headers: Header[];
   key?: string;
-  unique?: string;
   id?: string;
   unique_until?: "end" | "removal";
   unique_ms?: number;

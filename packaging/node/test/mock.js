@@ -4,7 +4,9 @@ import { EventEmitter, once } from "node:events";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 
-import { Queue, Worker } from "../dist/index.js";
+import { Queue, Worker } from "bullmq";
+
+import { ottlaBackend } from "../dist/index.js";
 
 export class MockNode extends EventEmitter {
   /** Every request so far, as `{ route, query, headers, body }`. A route is for example `POST /take`. */
@@ -35,9 +37,10 @@ export class MockNode extends EventEmitter {
   /** Adds a job for each of `jobs`, which replace fields of a usual one. */
   offer(...jobs) {
     for (const job of jobs) {
-      const id = `mail:0:${this.#offset++}`;
+      const offset = this.#offset++;
+      const id = `mail:0:${offset}`;
       const usual = { attempt: 1, attempts_max: 5, isolate: false, lock_ms: 30_000, timestamp: 7, headers: [] };
-      this.waiting.push({ id, receipt: id, value: "{}", ...usual, ...job });
+      this.waiting.push({ id, partition: 0, offset, receipt: id, value: "{}", ...usual, ...job });
     }
     this.emit("offer");
   }
@@ -77,15 +80,17 @@ export class MockNode extends EventEmitter {
   }
 }
 
-export function openQueue(test, connection, options) {
-  const queue = new Queue("mail", { connection, ...options });
+/** A queue on a backend with the options `backend`. */
+export function openQueue(test, backend, options) {
+  const queue = new Queue("mail", { connection: {}, ...options }, ottlaBackend(backend));
   test.after(() => queue.close());
-  return queue;
+  // Each call rejects with the same error.
+  return queue.on("error", () => {});
 }
 
 /** A worker that collects its error events in `errors`. */
-export function startWorker(test, connection, processor, options) {
-  const worker = new Worker("mail", processor, { connection, ...options });
+export function startWorker(test, backend, processor, options) {
+  const worker = new Worker("mail", processor, { connection: {}, ...options }, ottlaBackend(backend));
   worker.errors = [];
   test.after(() => worker.close(true));
   return worker.on("error", (error) => worker.errors.push(error.message));

@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import * as bullmq from "../dist/cjs/bullmq/index.js";
-import { UnrecoverableError, Worker } from "../dist/index.js";
+import { UnrecoverableError } from "bullmq";
+
 import { events, gate, MockNode, startWorker } from "./mock.js";
+
+const verdicts = (node) => node.acknowledgements.map(({ receipt, verdict }) => `${verdict} ${receipt}`);
+
+/** A job that the backend has added with these options. */
+const own = (opts) => ({ headers: [{ key: "bullmq", value: JSON.stringify({ opts: { attempts: 1, ...opts } }) }] });
 
 /** Makes `node` respond to the next acknowledgements with `statuses`, one request after the other. */
 function respondToAcknowledgements(node, ...statuses) {
@@ -15,17 +20,12 @@ function respondToAcknowledgements(node, ...statuses) {
 
 test("one request acknowledges a round of jobs and takes the next", async (t) => {
   const node = await MockNode.start(t);
-  node.offer(...Array(25).fill({}));
+  node.offer(...Array(30).fill({}));
   const worker = startWorker(t, node.address, async () => {}, { concurrency: 10 });
 
-  await Promise.all([events(worker, "completed", 25), events(worker, "drained")]);
-  const rounds = node.sent("POST /take").map(({ query, body }) => [body?.acknowledge.length, query.max]);
-  assert.deepEqual(rounds.slice(0, 4), [
-    [undefined, "10"],
-    [10, "10"],
-    [10, "10"],
-    [5, "10"],
-  ]);
+  await events(worker, "completed", 30);
+  const rounds = node.sent("POST /take").map(({ query, body }) => `${body?.acknowledge.length ?? 0} for ${query.max}`);
+  assert.deepEqual(rounds.slice(0, 4), ["0 for 10", "10 for 10", "10 for 10", "10 for 10"]);
 });
 
 test("a running job keeps its slot, and an isolated one all slots", async (t) => {
@@ -43,41 +43,46 @@ test("a running job keeps its slot, and an isolated one all slots", async (t) =>
   await events(worker, "completed", 3);
 });
 
-test("the end of a processor decides the verdict", async (t) => {
+test("the end of a processor decides the verdict on another producer's job, and the queue its backoff", async (t) => {
   const node = await MockNode.start(t);
   const ends = [
-    () => ({ sent: true }),
+    async () => ({ sent: true }),
     () => Promise.reject(new Error(`\ud83d${"x".repeat(9000)}`)),
     () => Promise.reject(new UnrecoverableError("never")),
     () => Promise.reject("text"),
-    () => 1n,
   ];
-  node.offer(...ends.map((_, index) => ({ value: `${index}`, attempt: 2 })));
+  node.offer(...ends.map((_, index) => ({ value: `${index}` })));
   const worker = startWorker(t, node.address, (job) => ends[job.data]());
 
-  const [[[job]], failed] = await Promise.all([events(worker, "completed", 2), events(worker, "failed", 3)]);
-  assert.deepEqual(node.acknowledgements, [
-    { receipt: "mail:0:0", verdict: "accept", result: '{"sent":true}' },
-    { receipt: "mail:0:1", verdict: "release", reason: `\ufffd${"x".repeat(4096)}` },
-    { receipt: "mail:0:2", verdict: "reject", reason: "never" },
-    { receipt: "mail:0:3", verdict: "release", reason: "text" },
-    { receipt: "mail:0:4", verdict: "accept" },
-  ]);
-  assert.deepEqual([job.returnvalue, job.attemptsMade, job.opts.attempts], [{ sent: true }, 2, 5]);
-  assert.equal(failed[1][0].failedReason, "never");
-  assert.match(worker.errors.join(), /^the result of job mail:0:4 is not stored/);
+  const [[[job]], failed] = await Promise.all([events(worker, "completed"), events(worker, "failed", 3)]);
+  assert.deepEqual(verdicts(node), ["accept mail:0:0", "release mail:0:1", "reject mail:0:2", "release mail:0:3"]);
+  const [accept, long, , text] = node.acknowledgements;
+  assert.deepEqual(JSON.parse(accept.result).returnvalue, { sent: true });
+  assert.ok(long.reason.isWellFormed() && Buffer.byteLength(long.reason) <= 4096);
+  assert.deepEqual([JSON.parse(text.reason).failedReason, text.delay_ms], ["text", undefined]);
+  assert.deepEqual([job.attemptsMade, job.opts.attempts, failed[1][0].failedReason], [1, 5, "never"]);
+});
+
+test("removeOnFail travels with the reject, and a job's rule outranks its worker's", async (t) => {
+  const node = await MockNode.start(t);
+  node.offer(own({ removeOnFail: true }), own({ removeOnFail: false }), own({}));
+  const boom = () => Promise.reject(new Error("boom"));
+  await events(startWorker(t, node.address, boom, { removeOnFail: { count: 5, age: 60 } }), "failed", 3);
+
+  const rules = node.acknowledgements.map(({ keep }) => keep);
+  assert.deepEqual(rules, [{ count: 0 }, undefined, { count: 5, age_ms: 60_000 }]);
 });
 
 test("long results are spread over requests that fit the node's limit", async (t) => {
   const node = await MockNode.start(t);
   node.offer(...Array(100).fill({}));
-  const worker = startWorker(t, node.address, () => "€".repeat(5000), { concurrency: 100 });
+  const worker = startWorker(t, node.address, () => "€".repeat(1200), { concurrency: 100 });
 
   await events(worker, "completed", 100);
   assert.ok(node.requests.every(({ headers }) => Number(headers["content-length"] ?? 0) < 256 * 1024));
 });
 
-test("values of other producers reach the processor as they are", async (t) => {
+test("values of other producers reach the processor although they are not JSON", async (t) => {
   const node = await MockNode.start(t);
   node.offer({ value: "plain text" }, { value: null }, { value: undefined, value_base64: "/w==" });
 
@@ -88,7 +93,7 @@ test("values of other producers reach the processor as they are", async (t) => {
   );
   assert.deepEqual(
     completed.map(([job]) => job.data),
-    ["plain text", null, Buffer.from([255])],
+    ["plain text", null, Buffer.from([255]).toJSON()],
   );
 });
 
@@ -112,9 +117,9 @@ test("an acknowledgement in doubt is retried, and only a confirmed one completes
   const worker = startWorker(t, node.address, () => {});
 
   const [[job]] = await events(worker, "completed");
-  assert.equal(job.id, "mail:0:1");
+  assert.equal(job.id, "2");
   assert.equal(node.acknowledgements.length, 4);
-  assert.deepEqual(worker.errors, ["the end of job mail:0:0 is not confirmed, so it may run again: no"]);
+  assert.equal(worker.errors[0], "Missing lock for job 1. moveToFinished");
 });
 
 for (const fault of ["kill", "hang"]) {
@@ -126,7 +131,7 @@ for (const fault of ["kill", "hang"]) {
     );
 
     await events(worker, "completed");
-    assert.deepEqual(second.acknowledgements, [{ receipt: "first", verdict: "accept" }]);
+    assert.deepEqual(verdicts(second), ["accept first"]);
   });
 }
 
@@ -186,21 +191,21 @@ test("close ends although the node of a waiting take is gone", async (t) => {
   assert.match(worker.errors.join(), /ECONNREFUSED/);
 });
 
-test("neither a failure without a listener nor a listener that throws ends the worker", async (t) => {
+test("a failure without a listener is printed, and does not end the worker", async (t) => {
   const node = await MockNode.start(t);
   const printed = t.mock.method(console, "error", () => {});
   node.intercept = () => (node.sent("POST /take").length === 1 ? [503, { message: "no leader" }] : undefined);
   node.offer({});
-  const worker = new Worker("mail", () => {}, { connection: node.address });
-  t.after(() => worker.close(true));
-  worker.on("active", () => assert.fail("a bug"));
+  const worker = startWorker(t, node.address, () => {}).removeAllListeners("error");
 
   await events(worker, "completed");
-  const lines = printed.mock.calls.map((call) => call.arguments[0]);
-  assert.deepEqual(lines, ["ottla: worker of mail: no leader", "ottla: worker of mail: a bug"]);
+  assert.deepEqual(
+    printed.mock.calls.map((call) => call.arguments[0].message),
+    ["no leader"],
+  );
 });
 
-test("close finishes the jobs of a take in flight, and takes no more", async (t) => {
+test("close gives back the jobs of a take in flight, and takes no more", async (t) => {
   const node = await MockNode.start(t);
   const response = gate();
   node.intercept = ({ route }) => (route === "POST /take" ? response : undefined);
@@ -212,50 +217,56 @@ test("close finishes the jobs of a take in flight, and takes no more", async (t)
   const closing = worker.close();
   response.open();
   await Promise.all([closing, running]);
-  assert.deepEqual(node.acknowledgements, [{ receipt: "mail:0:0", verdict: "accept" }]);
+  assert.deepEqual(verdicts(node), ["defer mail:0:0"]);
   assert.equal(node.waiting.length, 1);
 });
 
-test("a forced close ends a graceful one that waits for a job", async (t) => {
+test("close waits for a running job and its acknowledgement", async (t) => {
+  const node = await MockNode.start(t);
+  const slow = gate();
+  node.offer({}, {});
+  const worker = startWorker(t, node.address, () => slow);
+  await events(worker, "active");
+
+  const closing = worker.close();
+  slow.open();
+  await closing;
+  assert.deepEqual([verdicts(node), node.waiting.length], [["accept mail:0:0"], 1]);
+});
+
+test("a forced close leaves a running job to its lock", async (t) => {
   const node = await MockNode.start(t);
   node.offer({});
   const worker = startWorker(t, node.address, gate);
   await events(worker, "active");
 
-  await Promise.all([events(worker, "closed"), worker.close(), worker.close(true)]);
+  await worker.close(true);
   assert.deepEqual(node.acknowledgements, []);
 });
 
 test("a paused worker takes nothing until it resumes", async (t) => {
   const node = await MockNode.start(t);
   node.offer({}, {});
-  const worker = startWorker(t, node.address, (job) => job.id === "mail:0:0" && worker.pause(true));
+  const worker = startWorker(t, node.address, (job) => job.id === "1" && worker.pause(true));
   await events(worker, "completed");
-  await worker.pause();
   assert.equal(node.waiting.length, 1);
 
-  const overtaken = worker.pause();
-  worker.resume();
-  await Promise.all([overtaken, events(worker, "completed")]);
+  await Promise.all([worker.resume(), events(worker, "completed")]);
+  assert.equal(node.waiting.length, 0);
 });
 
-test("a limiter replaces the rate of its queue, but one of ottla/bullmq warns instead of raising it", async (t) => {
+test("a limiter lowers the rate of its queue, and warns instead of raising it", async (t) => {
   const node = await MockNode.start(t);
   node.intercept = ({ route }) =>
     route === "GET" ? [200, { settings: { rate_max: 60, rate_window_ms: 6000 } }] : undefined;
   const warn = t.mock.method(process, "emitWarning", () => {});
   for (const max of [11, 10, 9]) {
-    const options = { connection: node.address, limiter: { max, duration: 1000 }, autorun: false };
-    const worker = new bullmq.Worker("mail", async () => {}, options);
-    t.after(() => worker.close());
-    await worker.waitUntilReady();
+    await startWorker(t, node.address, () => {}, { limiter: { max, duration: 1000 }, autorun: false }).waitUntilReady();
   }
-  const limiter = { max: 12, duration: 1000 };
-  await startWorker(t, node.address, () => {}, { limiter, autorun: false }).waitUntilReady();
 
   assert.deepEqual(
     node.sent("PUT").map(({ body }) => body.rate),
-    [9, 12].map((max) => ({ max, window_ms: 1000 })),
+    [{ max: 9, window_ms: 1000 }],
   );
   assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /60 in 6000 ms, not the limiter of 11 in 1000 ms/);

@@ -209,7 +209,7 @@ pub(crate) enum Queue {
     Latency,
     /// Many workers finish a backlog of jobs with keys, each one at a time.
     Keys { is_ordered: bool },
-    /// One `Worker` in Node.js finishes a backlog: that of Ottla's package, or BullMQ's.
+    /// One `Worker` of BullMQ finishes a backlog.
     NodeWorker(NodeWorker),
     /// One program adds Celery tasks one by one, and a worker finishes them.
     Celery(CeleryPart),
@@ -229,8 +229,6 @@ pub(crate) enum CeleryPart {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodeWorker {
-    /// Ottla's entry point, below the package's `dist`.
-    pub(crate) module: &'static str,
     pub(crate) concurrency: usize,
     /// The share of the jobs that fail slowly.
     pub(crate) failing_percent: usize,

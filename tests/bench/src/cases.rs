@@ -264,15 +264,10 @@ fn queues_and_streams() -> Vec<Case> {
 
 fn jobs() -> Vec<Case> {
     let queue = |name, title, load| case(name, title, Table::Jobs, Load::Queue(load));
-    let node = |concurrency| Queue::NodeWorker(NodeWorker { module: "index.js", concurrency, failing_percent: 0 });
-    let bullmq = |concurrency, failing_percent| {
-        Queue::NodeWorker(NodeWorker { module: "cjs/backend/index.js", concurrency, failing_percent })
-    };
+    let bullmq = |concurrency, failing_percent| Queue::NodeWorker(NodeWorker { concurrency, failing_percent });
     vec![
         queue("jobs-unordered", "100 workers, 10,000 keys", Queue::Keys { is_ordered: false }),
         queue("jobs-ordered", "the same, in order by key", Queue::Keys { is_ordered: true }),
-        queue("jobs-node-10", "Node.js, a concurrency of 10", node(10)),
-        queue("jobs-node-100", "Node.js, a concurrency of 100", node(100)),
         queue("jobs-bullmq-10", "BullMQ, a concurrency of 10", bullmq(10, 0)),
         queue("jobs-bullmq-100", "BullMQ, a concurrency of 100", bullmq(100, 0)),
         queue("jobs-bullmq-failures", "the same, with 2 % slow failures", bullmq(100, 2)),

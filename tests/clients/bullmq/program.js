@@ -1,5 +1,4 @@
-// The load of tests/bench/src/load/queues on BullMQ and Redis. QUEUE_MODULE may name Ottla's backend for BullMQ, or a module with
-// BullMQ's interface.
+// The load of tests/bench/src/load/queues on BullMQ and Redis. With OTTLA_BACKEND, the file of Ottla's backend, it runs on that.
 //
 //   throughput PORT QUEUE WORKERS AT_A_TIME SECONDS   prints 0 when it is connected. After a line of input it adds jobs and prints their
 //                                                     number; after another it finishes all of them and prints that number again.
@@ -10,12 +9,12 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 
+import { Queue, setDefaultBackendFactory, Worker } from "bullmq";
+
 const [command, port, name, ...rest] = process.argv.slice(2);
 const connection = { host: "127.0.0.1", port: Number(port) };
 
-const chosen = await import(process.env.QUEUE_MODULE ?? "bullmq");
-const { Queue, Worker, setDefaultBackendFactory } = chosen.ottlaBackend ? await import("bullmq") : chosen;
-if (chosen.ottlaBackend) setDefaultBackendFactory(chosen.ottlaBackend(connection));
+if (process.env.OTTLA_BACKEND) setDefaultBackendFactory((await import(process.env.OTTLA_BACKEND)).ottlaBackend(connection));
 
 // As JSON it has 100 bytes.
 const data = "x".repeat(98);

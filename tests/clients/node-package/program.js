@@ -1,24 +1,24 @@
-// A program on the package of packaging/node, for tests/e2e/tests/wide/queues/node_package.rs. It fails if a check does, and exits by
-// itself only if closing has left nothing behind.
+// A program on BullMQ and the package of packaging/node, for tests/e2e/tests/wide/queues/node_package.rs. It fails if a check does, and
+// exits by itself only if closing has left nothing behind.
 //
-//   calls PORT         makes each call of the package, on a new cluster whose locks last 3 s
+//   calls PORT         checks what ../bullmq/guide cannot compare with Redis, on a new cluster whose locks last 3 s
 //   failover PORT...   adds and completes jobs until its input ends, and prints a line for each completed one
 import assert from "node:assert/strict";
 import { on, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Queue, UnrecoverableError, Worker } from "ottla";
+import { Queue, QueueEvents, setDefaultBackendFactory, UnrecoverableError, Worker } from "bullmq";
+import { ottlaBackend } from "ottla/bullmq-backend";
+
+import { storedJobs } from "./stored.js";
+import { connection, names, until } from "./support.js";
 
 const [command, ...ports] = process.argv.slice(2);
 const nodes = ports.map((port) => ({ host: "127.0.0.1", port: Number(port) }));
-const EMPTY = { waiting: 0, active: 0, delayed: 0, failed: 0 };
+setDefaultBackendFactory(ottlaBackend({ nodes }));
 
-async function until(condition) {
-  while (!(await condition())) await sleep(50);
-}
-
-/** The usual first program for BullMQ, with only its address changed. */
-async function welcome(connection) {
+/** The usual first program for BullMQ. */
+async function welcome() {
   const sent = [];
   const sendWelcomeEmail = async (...values) => sent.push(values);
 
@@ -42,7 +42,7 @@ async function welcome(connection) {
 }
 
 /** The queue's own settings would be five attempts, and pauses from 2 s. */
-async function retries(connection) {
+async function retries() {
   const times = [];
   // A page of dead jobs has only its beginning.
   const large = { text: "x".repeat(50_000) };
@@ -59,7 +59,7 @@ async function retries(connection) {
   const worker = new Worker("retries", (job) => processors[job.name](job), { connection, concurrency: 3 });
   const [failing, hopeless, slow] = await queue.addBulk([
     { name: "failing", data: 1, opts: { attempts: 3, backoff: { type: "exponential", delay: 300 } } },
-    { name: "hopeless", data: large },
+    { name: "hopeless", data: large, opts: { attempts: 3 } },
     { name: "outlastsItsLock", data: 3 },
   ]);
   await once(worker, "completed");
@@ -79,82 +79,89 @@ async function retries(connection) {
   await queue.close();
 }
 
-async function singleJobs(connection) {
-  const queue = new Queue("single", { connection });
-  const names = (jobs) => jobs.map((job) => job.name);
-  await queue.pause();
-  await queue.add("first", {}, { jobId: "once" });
-  const promoted = await queue.add("promoted", {}, { delay: 3_600_000 });
-  const removed = await queue.add("removed", {}, { delay: 7_200_000 });
-  assert.equal(await queue.isPaused(), true);
-  assert.deepEqual(await queue.getJobCounts(), { ...EMPTY, waiting: 1, delayed: 2 });
-  assert.deepEqual([names(await queue.getWaiting()), names(await queue.getDelayed())], [["first"], ["promoted", "removed"]]);
-
-  assert.equal((await queue.add("repeat", {}, { jobId: "once" })).duplicate, true);
-  await removed.remove();
-  await promoted.promote();
-  await queue.resume();
-  const ran = [];
-  const worker = new Worker("single", (job) => ran.push(job.name), { connection, limiter: { max: 100, duration: 500 } });
-  await until(async () => Object.values(await queue.getJobCounts()).every((count) => count === 0));
-  assert.deepEqual(ran.sort(), ["first", "promoted"]);
-  assert.deepEqual([await queue.getJob(removed.id), await queue.getJob("single:0:99")], [undefined, undefined]);
-  assert.equal(await queue.remove(promoted.id), 0);
-  await Promise.all([worker.close(), queue.close()]);
-}
-
-async function schedulers(connection) {
-  const queue = new Queue("ticks", { connection });
-  await assert.rejects(queue.upsertJobScheduler("wrong", { pattern: "0 25 * * *" }), { status: 400 });
-  await queue.upsertJobScheduler("digest", { pattern: "0 8 1 1 *", tz: "Europe/Berlin" });
-  await queue.upsertJobScheduler("often", { every: 1000 }, { name: "tick", data: [1], opts: { attempts: 2 } });
-  const worker = new Worker("ticks", () => {}, { connection });
-  const [job] = await once(worker, "completed");
-  assert.deepEqual([job.name, job.data, job.opts.attempts], ["tick", [1], 2]);
-
-  assert.deepEqual([await queue.removeJobScheduler("often"), await queue.removeJobScheduler("often")], [true, false]);
-  assert.deepEqual((await queue.getJobSchedulers()).map(({ key, tz }) => [key, tz]), [["digest", "Europe/Berlin"]]);
-  await Promise.all([worker.close(), queue.close()]);
-}
-
-async function order(connection) {
-  const queue = new Queue("ordered", { connection, orderByKey: true, defaultJobOptions: { backoff: 100 } });
-  await queue.addBulk([0, 1, 2].map((data) => ({ name: "step", data, opts: { group: { id: "ann" } } })));
-  const failsAtFirst = (job) => assert.ok(job.data > 0 || job.attemptsMade > 0);
-  const worker = new Worker("ordered", failsAtFirst, { connection, concurrency: 3 });
+async function order() {
+  const backend = ottlaBackend({ nodes, orderByKey: true });
+  const queue = new Queue("ordered", { connection, defaultJobOptions: { attempts: 2, backoff: 100 } }, backend);
+  await queue.addBulk(["ann", "ann", "ann", "bob"].map((id, index) => ({ name: `${id} ${index}`, data: {}, opts: { group: { id } } })));
+  const failsAtFirst = async (job) => assert.ok(job.name !== "ann 0" || job.attemptsMade > 0);
+  // The order is a setting of the queue, so it also holds for a worker without the option.
+  const worker = new Worker("ordered", failsAtFirst, { connection, concurrency: 4 });
   const begun = [];
-  for await (const [job] of on(worker, "active")) if (begun.push(job.data) === 4) break;
-  assert.deepEqual(begun, [0, 0, 1, 2]);
+  for await (const [job] of on(worker, "active")) if (begun.push(job.name) === 5) break;
+  assert.deepEqual(begun, ["ann 0", "bob 3", "ann 0", "ann 1", "ann 2"]);
+  await Promise.all([worker.close(), queue.close()]);
+}
+
+/** Each group gets every job, and a retry concerns only its own. */
+async function secondGroup() {
+  const open = (backend) => {
+    const ran = [];
+    const failsAtFirst = async (job) => assert.ok(ran.push(job.name) > 1, "at first");
+    const [queue, events] = [Queue, QueueEvents].map((Class) => new Class("orders", { connection }, backend));
+    return { ran, queue, events, worker: new Worker("orders", failsAtFirst, { connection }, backend) };
+  };
+  const groups = [open(), open(ottlaBackend({ nodes, shareGroup: "billing" }))];
+  await Promise.all(groups.map(({ events }) => events.waitUntilReady()));
+  await groups[0].queue.add("paid", {}, { jobId: "order-7" });
+  for (const { queue } of groups) await until(async () => (await queue.getFailedCount()) === 1);
+
+  for (const { queue, events } of groups) {
+    const job = await queue.getJob("order-7");
+    assert.deepEqual([await job.getState(), job.failedReason], ["failed", "at first"]);
+    await job.retry();
+    await job.waitUntilFinished(events);
+  }
+  await groups[1].queue.add("shipped", {});
+  for (const { ran, queue } of groups) {
+    await until(async () => (await queue.getCompletedCount()) === 2);
+    assert.deepEqual([ran, await queue.getFailedCount()], [["paid", "paid", "shipped"], 0]);
+  }
+  await Promise.all(groups.flatMap(({ worker, events, queue }) => [worker.close(), events.close(), queue.close()]));
+}
+
+/** The record of a retry is only for one group, and must have its priority all the same. */
+async function retriedPriority() {
+  const queue = new Queue("priorities", { connection });
+  const retried = await queue.add("retried", {}, { priority: 5 });
+  const failing = new Worker("priorities", () => Promise.reject(new Error("boom")), { connection });
+  await once(failing, "failed");
+  await failing.close();
+  await queue.add("last", {}, { priority: 9 });
+  await retried.retry();
+  await queue.addBulk([{ name: "second", data: {}, opts: { priority: 1 } }, { name: "first", data: {} }]);
+
+  const worker = new Worker("priorities", async () => {}, { connection });
+  const ran = [];
+  for await (const [job] of on(worker, "completed")) if (ran.push(job) === 4) break;
+  assert.deepEqual(names(ran), ["first", "second", "retried", "last"]);
   await Promise.all([worker.close(), queue.close()]);
 }
 
 async function calls() {
-  await Promise.all([welcome, retries, singleJobs, schedulers, order].map((check) => check(nodes[0])));
+  await Promise.all([welcome, retries, order, secondGroup, retriedPriority, storedJobs].map((check) => check(nodes[0])));
 }
 
 async function failover() {
-  const connection = { nodes };
   const queue = new Queue("email", { connection });
   const unsent = new Set();
   // The jobs take long enough for the worker to hold some at each fault. It has no listener for errors.
   const send = (job) => sleep(50).then(() => unsent.delete(job.data.userId));
-  const worker = new Worker("email", send, { connection, concurrency: 10 });
+  // Each fault may stall a job once or twice.
+  const worker = new Worker("email", send, { connection, concurrency: 10, maxStalledCount: 10 });
   worker.on("completed", (job) => console.log(job.id));
 
   process.stdin.resume();
   for (let userId = 0; !process.stdin.readableEnded; userId++) {
     unsent.add(userId);
-    // Each fault may cost a job an attempt or two.
-    const options = { attempts: 10, backoff: { type: "exponential", delay: 100 }, delay: 0 };
-    await Promise.all([queue.add("welcome-email", { userId }, options), sleep(10)]);
+    await Promise.all([queue.add("welcome-email", { userId }), sleep(10)]);
   }
   // The node that has hung may store an abandoned `add` at any later time, so the counts are not read again.
   let counts;
   await until(async () => {
-    counts = await queue.getJobCounts();
+    counts = await queue.getJobCounts("waiting", "active", "delayed", "failed");
     return counts.waiting + counts.active + counts.delayed === 0;
   });
-  assert.deepEqual([[...unsent], counts], [[], EMPTY]);
+  assert.deepEqual([[...unsent], counts.failed], [[], 0]);
   await Promise.all([worker.close(), queue.close()]);
 }
 

@@ -1,11 +1,10 @@
 // The whole backend. This layer has the operations of workers: they get jobs, update them and end them.
 
 import type { IQueueBackend, JobJson, MoveToDelayedOpts, RetryJobOpts, StreamReadRaw } from "bullmq";
-
-import { checkPutOff } from "../bullmq/held-job.js";
-import { STALLED } from "../bullmq/notes.js";
-import { unsupported } from "../bullmq/unsupported.js";
 import { hasStatus } from "../errors.js";
+import { checkPutOff } from "../store/held-job.js";
+import { STALLED } from "../store/notes.js";
+import { unsupported } from "../store/unsupported.js";
 import type * as wire from "../wire.js";
 import { Jobs } from "./jobs.js";
 import { jsonOf, lockMismatch, missingLock, notInState } from "./json.js";
@@ -62,8 +61,8 @@ export class Backend extends Jobs implements IQueueBackend {
     fetchNext: boolean,
   ) {
     const lease = this.#lease(id, token) ?? (await this.#refuse(id, token, "moveToFinished"));
-    const { verdict, end } = lease.held.completion(result, this.worker?.settings.removeOnComplete);
-    return { result: await this.#end(lease, verdict, fetchNext, "moveToFinished"), finishedOn: end.finishedOn ?? 0 };
+    const { verdict, finishedOn } = lease.held.completion(result, this.worker?.settings.removeOnComplete);
+    return { result: await this.#end(lease, verdict, fetchNext, "moveToFinished"), finishedOn };
   }
 
   async moveToFailed(
@@ -75,8 +74,8 @@ export class Backend extends Jobs implements IQueueBackend {
     fields: Failure = {},
   ) {
     const lease = this.#lease(id, token) ?? (await this.#refuse(id, token, "moveToFinished"));
-    const { verdict, end } = this.#failure(lease, { ...fields, failedReason }, -1);
-    return { result: await this.#end(lease, verdict, fetchNext, "moveToFinished"), finishedOn: end.finishedOn ?? 0 };
+    const { verdict, finishedOn } = this.#failure(lease, { ...fields, failedReason }, -1);
+    return { result: await this.#end(lease, verdict, fetchNext, "moveToFinished"), finishedOn };
   }
 
   async retryJob(jobId: string, _lifo: boolean, token = ANY_TOKEN, options: RetryJobOpts = {}): Promise<void> {
@@ -144,7 +143,7 @@ export class Backend extends Jobs implements IQueueBackend {
     const held = limitMs > 0 ? undefined : (await intake.fetch(token))?.held;
     if (!held) return isEmpty || limitMs > 0 ? [null, null, limitMs, 0] : undefined;
 
-    const json = jsonOf(held.job, held.label?.repeat);
+    const json = jsonOf(held.job);
     if (held.hasStalled && !this.owner.options.skipStalledCheck) this.#stalled.add(json.id);
     if (held.hasStalledBeyond(settings.maxStalledCount)) json.deferredFailure = STALLED;
     return [json, json.id, 0, 0];

@@ -3,9 +3,8 @@
 import { EventEmitter } from "node:events";
 
 import type { QueueEventsOptions, QueueOptions, WorkerOptions } from "bullmq";
-
-import { type Status, Store } from "../bullmq/store.js";
-import type { ConnectionOptions } from "../connection.js";
+import type { BackendOptions } from "../queue-api.js";
+import { type Status, Store } from "../store/store.js";
 import { Events } from "./events.js";
 import { Intake } from "./intake.js";
 import { missingJob } from "./json.js";
@@ -19,7 +18,7 @@ export interface Owner {
   role: "queue" | "worker" | "events";
   /** The object of BullMQ itself, if it has shown itself to the factory. */
   emitter: EventEmitter | undefined;
-  connection: ConnectionOptions | undefined;
+  backendOptions: BackendOptions;
   local: Local;
 }
 
@@ -38,10 +37,10 @@ export abstract class Base extends EventEmitter {
 
   constructor(owner: Owner) {
     super();
-    const { name, options, role, emitter, connection, local } = owner;
+    const { name, options, role, emitter, backendOptions, local } = owner;
     const settings = role === "worker" ? workerSettings(options) : undefined;
     this.owner = owner;
-    this.store = new Store(name, { connection, prefix: options.prefix || undefined }, settings?.setUp);
+    this.store = new Store(name, options.prefix || undefined, backendOptions, settings?.setUp);
     this.qualifiedName = `${this.store.prefix}:${name}`;
 
     const report = (error: Error) => void (this.store.api.cluster.isClosed || this.emit("error", error));

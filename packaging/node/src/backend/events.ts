@@ -1,11 +1,10 @@
 // The events of a queue as the entries of a Redis stream, which is how `QueueEvents` reads them.
 
 import type { EventEmitter } from "node:events";
-
-import { Feed, type JobEvent, MISSING_EVENTS } from "../bullmq/feed.js";
-import type { Store } from "../bullmq/store.js";
-import { unsupported } from "../bullmq/unsupported.js";
 import { hasStatus } from "../errors.js";
+import { Feed, type JobEvent, MISSING_EVENTS } from "../store/feed.js";
+import type { Store } from "../store/store.js";
+import { unsupported } from "../store/unsupported.js";
 import { warnOnce } from "../warn.js";
 import { returnvalueOf, TOO_LONG } from "./json.js";
 

@@ -2,13 +2,12 @@
 
 import type { JobJson, JobState, JobType } from "bullmq";
 
-import { finishedState } from "../bullmq/finished.js";
-import { jobOfStatus, stateOf } from "../bullmq/job.js";
-import { type JobType as ListedType, Listing, readAll } from "../bullmq/listing.js";
-import { endingOf } from "../bullmq/notes.js";
-import { labelOf } from "../bullmq/options.js";
-import { Schedulers } from "../bullmq/schedulers.js";
-import { idOf, type Status } from "../bullmq/store.js";
+import { finishedState } from "../store/finished.js";
+import { jobOfStatus, stateOf } from "../store/job.js";
+import { Listing, readAll } from "../store/listing.js";
+import { endingOf } from "../store/notes.js";
+import { Schedulers } from "../store/schedulers.js";
+import { idOf, type Status } from "../store/store.js";
 import { Handover } from "./handover.js";
 import { jsonOf, missingJob, returnvalueOf, TOO_LONG } from "./json.js";
 import { Missing } from "./missing.js";
@@ -22,7 +21,7 @@ export abstract class Getters extends Missing {
 
   async getJobData(jobId: string): Promise<JobJson | undefined> {
     const status = this.#listed.take(jobId) ?? (await this.find(jobId));
-    return status && jsonOf(jobOfStatus(this.store, status), labelOf(status.record?.headers)?.repeat);
+    return status && jsonOf(jobOfStatus(status));
   }
 
   async getState(jobId: string): Promise<JobState | "unknown"> {
@@ -63,7 +62,7 @@ export abstract class Getters extends Missing {
 
   async getRanges(types: JobType[], start = 0, end = 1, asc = false): Promise<[string][]> {
     const listing = new Listing(this.store);
-    const read = async (type: JobType) => readAll(await listing.range(type as ListedType, start, end, asc));
+    const read = async (type: JobType) => readAll(await listing.range(type, start, end, asc));
     const ranges = await Promise.all(types.map(read));
 
     // BullMQ reverses the ranges that are lists in Redis. It leaves out `paused` when it counts to them.

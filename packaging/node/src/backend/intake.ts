@@ -3,13 +3,12 @@
 // BullMQ asks for one job at a time, and a take costs a write to disk. So a take asks for all free slots, and the jobs
 // that BullMQ does not fetch at once are given back.
 
-import { HeldJob } from "../bullmq/held-job.js";
-import type { Store } from "../bullmq/store.js";
 import { hasStatus, toError } from "../errors.js";
 import { Exchange, GIVEN_BACK, type Outcome } from "../exchange.js";
+import { HeldJob } from "../store/held-job.js";
+import type { Store } from "../store/store.js";
 import { Taker } from "../take.js";
 import type * as wire from "../wire.js";
-import { SET_UP_PAUSE_MS } from "../work-loop.js";
 import { Lease } from "./lease.js";
 import type { Local } from "./local.js";
 import type { WorkerSettings } from "./options.js";
@@ -18,6 +17,7 @@ import type { WorkerSettings } from "./options.js";
 const UNFETCHED_MS = 100;
 
 const CHECK_MS_MAX = 60_000;
+const SET_UP_PAUSE_MS = 1000;
 
 /** `unknown` follows a failure, or a take whose jobs others have fetched. */
 export type Supply = "some" | "none" | "unknown" | "interrupted";

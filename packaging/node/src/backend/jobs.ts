@@ -1,12 +1,11 @@
 // The operations that add, move and remove jobs which no worker holds.
 
-import type { JobJson, RetryOptions } from "bullmq";
+import type { JobJson, JobType, RetryOptions } from "bullmq";
 
-import { Bulk } from "../bullmq/bulk.js";
-import { type FinishedState, finishedState } from "../bullmq/finished.js";
-import { stateOf } from "../bullmq/job.js";
-import type { JobType } from "../bullmq/listing.js";
-import { retry } from "../bullmq/retry.js";
+import { Bulk } from "../store/bulk.js";
+import { type FinishedState, finishedState } from "../store/finished.js";
+import { stateOf } from "../store/job.js";
+import { retry } from "../store/retry.js";
 import { notInState } from "./json.js";
 import { encodeJob } from "./options.js";
 import { Scheduling } from "./schedulers.js";
@@ -18,13 +17,13 @@ export abstract class Jobs extends Scheduling {
   readonly #bulk = new Bulk(this.store);
 
   async addJob(job: JobJson, jobId: string): Promise<string> {
-    const [id] = await this.store.add([encodeJob(job, jobId)]);
+    const [id] = await this.store.add([encodeJob(job, jobId, this.owner.backendOptions)]);
     return id as string;
   }
 
   /** If it rejects, some may have been added. */
   async addJobs(entries: { job: JobJson; jobId: string }[], onAdded?: (index: number, id: string) => void) {
-    const ids = await this.store.add(entries.map(({ job, jobId }) => encodeJob(job, jobId)));
+    const ids = await this.store.add(entries.map(({ job, jobId }) => encodeJob(job, jobId, this.owner.backendOptions)));
     for (const [index, id] of ids.entries()) onAdded?.(index, id);
     return ids;
   }

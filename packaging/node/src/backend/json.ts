@@ -2,9 +2,9 @@
 
 import type { JobJson, JobsOptions } from "bullmq";
 
-import type { Job } from "../bullmq/job.js";
-import type { Ending } from "../bullmq/notes.js";
-import type { Repeat } from "../bullmq/options.js";
+import type { Job } from "../store/job.js";
+import type { Ending } from "../store/notes.js";
+import type { Repeat } from "../store/options.js";
 import { warnOnce } from "../warn.js";
 
 /** Stands for a result that a node had no room for. */
@@ -13,8 +13,8 @@ export const TOO_LONG = "ottla does not support a returnvalue of more than about
 /** The values of BullMQ's `ErrorCode`. */
 const CODES = { missing: -1, unlocked: -2, state: -3, mismatch: -6 };
 
-export function jsonOf(job: Job, repeat: Repeat | undefined): JobJson {
-  const isTooLong = !Object.prototype.propertyIsEnumerable.call(job, "returnvalue");
+export function jsonOf(job: Job): JobJson {
+  const { repeat } = job;
   return {
     id: job.id,
     name: job.name,
@@ -30,11 +30,11 @@ export function jsonOf(job: Job, repeat: Repeat | undefined): JobJson {
     processedOn: job.processedOn,
     processedBy: job.processedBy,
     finishedOn: job.finishedOn,
-    failedReason: job.failedReason,
+    failedReason: job.failedReason as string,
     stacktrace: JSON.stringify(job.stacktrace),
-    returnvalue: returnvalueOf(isTooLong ? { isTooLong } : job),
-    deduplicationId: job.deduplicationId,
-    repeatJobKey: job.repeatJobKey,
+    returnvalue: returnvalueOf(job),
+    deduplicationId: job.opts.deduplication?.id,
+    repeatJobKey: repeat?.key,
   };
 }
 

@@ -2,8 +2,8 @@
 //
 // The exchange renews the node's lock for as long as the lease lasts. BullMQ extends only the lease, which takes no request.
 
-import type { HeldJob } from "../bullmq/held-job.js";
 import type { Outcome } from "../exchange.js";
+import type { HeldJob } from "../store/held-job.js";
 import type * as wire from "../wire.js";
 
 /** The bounds of the time for which a job that its processor has delayed is still held. */

@@ -2,7 +2,7 @@
 
 import type { IQueueBackend } from "bullmq";
 
-import { FLOWS, KEYS, REPLACE, unsupported, warnOfLogs, warnOfMetrics } from "../bullmq/unsupported.js";
+import { FLOWS, KEYS, REPLACE, unsupported, warnOfLogs, warnOfMetrics } from "../store/unsupported.js";
 import { Base } from "./base.js";
 
 /** The properties by which callers tell a promise, and the client of a Redis cluster. */

@@ -1,18 +1,16 @@
 // BullMQ's options of workers and jobs, as far as the backend has to act on them.
 
-import { randomUUID } from "node:crypto";
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
 
 import type { JobJson, JobsOptions, WorkerOptions } from "bullmq";
-
-import { nameWithLimiter } from "../bullmq/limiter.js";
-import * as stored from "../bullmq/options.js";
-import { FLOWS, unsupported, warnOfMetrics } from "../bullmq/unsupported.js";
-import { integer } from "../check.js";
-import type { SetUp } from "../queue-api.js";
-import { defaultWorkerName } from "../take.js";
+import { checkOptions, integer, optional, text } from "../check.js";
+import type { BackendOptions, SetUp } from "../queue-api.js";
+import { encodeLimiter, nameWithLimiter } from "../store/limiter.js";
+import * as stored from "../store/options.js";
+import { FLOWS, REPLACE, unsupported, warnOfMetrics } from "../store/unsupported.js";
 import { warnOnce } from "../warn.js";
 import type * as wire from "../wire.js";
-import { encodeLimiter } from "../work-loop.js";
 
 const LOCK_MS_MIN = 15_000;
 const LOCK_MS_MAX = 3_600_000;
@@ -39,17 +37,17 @@ export function workerSettings(options: Partial<WorkerOptions>): WorkerSettings 
     warnOnce("OTTLA_STALLS", `whatever maxStalledCount says, a job can fail after ${stored.STALLS_MAX} stalls`);
   }
 
-  const rate = limiter ? encodeLimiter({ max: limiter.max, duration: limiter.duration }) : undefined;
+  const rate = limiter ? encodeLimiter(limiter) : undefined;
   // Workers of the same name would be listed as one.
-  const uniqueName = name ? `${name}#${randomUUID().slice(0, 8)}` : defaultWorkerName();
+  const uniqueName = name ? `${name}#${randomHex(4)}` : `${hostname()}-${process.pid}-${randomHex(2)}`;
   return {
     name,
     listedName: nameWithLimiter(uniqueName, rate),
     concurrency: Math.ceil(concurrency),
     lockDuration,
     maxStalledCount,
-    removeOnComplete: stored.keepOf("removeOnComplete", options.removeOnComplete ?? undefined),
-    removeOnFail: stored.keepOf("removeOnFail", options.removeOnFail ?? undefined),
+    removeOnComplete: stored.keepOf(options.removeOnComplete),
+    removeOnFail: stored.keepOf(options.removeOnFail),
     setUp: { rate, lock_ms: lockOf(lockDuration) },
   };
 }
@@ -59,10 +57,10 @@ export function workerNameOf(listedName: string): string | undefined {
   return /^(.+)#[\da-f]{8}(?: |$)/.exec(listedName)?.[1];
 }
 
-export function encodeJob(json: JobJson, jobId: string | undefined): wire.NewJob {
+export function encodeJob(json: JobJson, jobId: string | undefined, queue: BackendOptions): wire.NewJob {
   if ("repeat" in json.opts && json.opts.repeat)
     throw unsupported('the job option "repeat"', "use `upsertJobScheduler`");
-  const opts = checkJobOptions(json.opts);
+  const opts = checkJobOptions(json.opts, queue);
   const label = { opts, timestamp: json.timestamp, id: jobId || undefined };
   const job = stored.encodeJob(json.name ?? "", JSON.parse(json.data ?? "{}"), label);
 
@@ -73,18 +71,28 @@ export function encodeJob(json: JobJson, jobId: string | undefined): wire.NewJob
 }
 
 /** Throws for the options that would change what becomes of a job. The others are stored, as BullMQ does on Redis. */
-export function checkJobOptions(options: JobsOptions): stored.JobsOptions {
+export function checkJobOptions(options: JobsOptions, { orderByKey }: BackendOptions): JobsOptions {
   if (options.parent) throw unsupported('the job option "parent"', FLOWS);
   if (options.lifo) throw unsupported('the job option "lifo"', "jobs are delivered from the oldest");
 
-  const opts: stored.JobsOptions = { attempts: 0, ...without(options, [undefined, null]) };
+  const opts: JobsOptions = { attempts: 0, ...without(options, [undefined, null]) };
   integer("attempts", opts.attempts, 0, stored.ATTEMPTS_MAX);
   integer("priority", opts.priority ?? 0, 0, stored.PRIORITY_MAX);
-  const deduplication = opts.deduplication && without(opts.deduplication, [null, false]);
-  stored.checkDeduplication({ jobId: opts.jobId || undefined, deduplication });
-  stored.keepOf("removeOnComplete", opts.removeOnComplete);
-  stored.keepOf("removeOnFail", opts.removeOnFail);
+  if (opts.priority && orderByKey) throw unsupported("priority with orderByKey", "an ordered queue ignores priorities");
+  // BullMQ Pro has limits and priorities within a group.
+  optional(opts.group, (group) => checkOptions("group", group, ["id"]));
+  checkDeduplication(opts);
   return opts;
+}
+
+function checkDeduplication({ jobId, deduplication }: JobsOptions): void {
+  if (!deduplication) return;
+  if (jobId) throw unsupported("a job with both jobId and deduplication", "a job has one id");
+  const { id, ttl, ...modes } = without(deduplication, [undefined, null, false]);
+  const [mode] = Object.keys(modes);
+  if (mode) throw unsupported(`the deduplication option "${mode}"`, REPLACE);
+  text("deduplication.id", id);
+  integer("deduplication.ttl", ttl ?? 0, 0);
 }
 
 /** The lock is renewed while a job runs, so one of another length only changes how soon a crash is noticed. */
@@ -96,6 +104,10 @@ function lockOf(duration: number): number | undefined {
     `a lockDuration below ${LOCK_MS_MIN} ms has no effect: a job stalls when the queue's lock ends`,
   );
   return undefined;
+}
+
+function randomHex(bytes: number): string {
+  return randomBytes(bytes).toString("hex");
 }
 
 function without<Options extends object>(options: Options, values: unknown[]): Options {

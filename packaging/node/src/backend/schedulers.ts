@@ -2,20 +2,26 @@
 
 import type { JobsOptions, RepeatableOptions } from "bullmq";
 
-import { TEMPLATE_OPTIONS } from "../bullmq/options.js";
-import { type JobSchedulerJson, Schedulers } from "../bullmq/schedulers.js";
-import { unsupported } from "../bullmq/unsupported.js";
+import { integer } from "../check.js";
+import { type Scheduler, Schedulers } from "../store/schedulers.js";
+import { unsupported } from "../store/unsupported.js";
 import { Handover } from "./handover.js";
 import { checkJobOptions } from "./options.js";
 import { Settings } from "./settings.js";
 
+/** The options that a scheduler passes on to its jobs. */
+const TEMPLATE_OPTIONS = [
+  ...["attempts", "backoff", "keepLogs", "priority"],
+  ...["removeOnComplete", "removeOnFail", "sizeLimit", "stackTraceLimit"],
+];
+
 export abstract class Scheduling extends Settings {
   readonly #schedulers = new Schedulers(this.store);
-  readonly #listed = new Handover<JobSchedulerJson>();
+  readonly #listed = new Handover<Scheduler>();
 
   async addJobScheduler(
     key: string,
-    _next: number,
+    next: number,
     data: string,
     templateOptions: JobsOptions,
     { name, pattern, tz, every, startDate, endDate, limit, offset }: RepeatableOptions,
@@ -25,15 +31,25 @@ export abstract class Scheduling extends Settings {
       throw unsupported("repeatStrategy", "the cluster computes the ticks");
     if (limit !== undefined || offset)
       throw unsupported(`a scheduler's ${offset ? "offset" : "limit"}`, "use its dates");
-    const checked = checkJobOptions(templateOptions);
+    if (every && startDate) throw unsupported("a scheduler with both every and startDate", "use a pattern");
+    const checked = checkJobOptions(templateOptions, this.owner.backendOptions);
+    if (checked.group) throw unsupported("a scheduler's group", "the key of its jobs is its id");
     if (checked.deduplication) throw unsupported("a scheduler's deduplication", "a tick is skipped while a job waits");
 
     // BullMQ shows `immediately` only by a first job without a delay.
     const immediately = Boolean(pattern) && firstOptions.delay === 0 && !startDate;
-    const repeat = { pattern: pattern || undefined, tz, every: every || undefined, startDate, endDate, immediately };
+    const repeat = {
+      key,
+      startDate,
+      endDate,
+      // A node computes ticks only from the present.
+      firstTick: startDate && startDate > Date.now() ? next : undefined,
+      pattern: pattern || undefined,
+      tz: pattern ? (tz ?? Intl.DateTimeFormat().resolvedOptions().timeZone) : undefined,
+      every: every ? integer("every", every, 1000) : undefined,
+    };
     const opts = Object.fromEntries(Object.entries(checked).filter(([option]) => TEMPLATE_OPTIONS.includes(option)));
-    const job = await this.#schedulers.upsert(key, repeat, { name, data: JSON.parse(data), opts }, {});
-    return [job.id, job.delay];
+    return this.#schedulers.upsert(repeat, { name, data: JSON.parse(data), opts }, immediately);
   }
 
   async updateJobSchedulerNextMillis(): Promise<null> {
@@ -72,8 +88,8 @@ export abstract class Scheduling extends Settings {
 }
 
 /** The fields that BullMQ keeps in Redis. */
-function hashOf({ name, pattern, tz, every, startDate, endDate, template }: JobSchedulerJson): Record<string, string> {
-  const texts = { data: JSON.stringify(template?.data), opts: JSON.stringify(template?.opts) };
+function hashOf({ name, pattern, tz, every, startDate, endDate, data, opts }: Scheduler): Record<string, string> {
+  const texts = { data: JSON.stringify(data), opts: JSON.stringify(opts) };
   const fields = Object.entries({ name, pattern, tz, every, startDate, endDate, ...texts });
   return Object.fromEntries(fields.flatMap(([field, value]) => (value === undefined ? [] : [[field, String(value)]])));
 }

@@ -1,10 +1,9 @@
 // The pause and the limits of a queue, which BullMQ calls its meta fields.
 
-import { listedLimiter } from "../bullmq/limiter.js";
-import { Listing } from "../bullmq/listing.js";
 import { integer } from "../check.js";
+import { encodeLimiter, listedLimiter } from "../store/limiter.js";
+import { Listing } from "../store/listing.js";
 import { warnOnce } from "../warn.js";
-import { encodeLimiter } from "../work-loop.js";
 import { Getters } from "./getters.js";
 
 /** Redis' time to live of a key that does not exist. */

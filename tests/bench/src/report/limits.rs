@@ -43,8 +43,6 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("java-1x10", AfterBurstP99Ms, NEW_NODE),
     ("catch-up-disk", P99Ms, &[Times(1.0, Kafka)]),
     ("jobs-ordered", RecordsPerS, &[OfCase(0.7, "jobs-unordered")]),
-    ("jobs-node-10", RecordsPerS, &[Times(1.0, Redis)]),
-    ("jobs-node-100", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-bullmq-10", RecordsPerS, &[Times(0.85, Redis)]),
     ("jobs-bullmq-100", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-bullmq-failures", RecordsPerS, &[Times(1.0, Redis)]),

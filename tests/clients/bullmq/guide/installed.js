@@ -1,9 +1,8 @@
-// Packs the package in FOLDER, and installs that file beside BullMQ in a temporary directory. It runs the patterns there on both of its
-// entry points for BullMQ, at the node at PORT.
+// Packs the package in FOLDER, and installs that file beside BullMQ in a temporary directory. It runs the patterns there on its
+// backend, at the node at PORT.
 //
 //   installed.js FOLDER PORT
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -14,9 +13,7 @@ try {
   cpSync(new URL("..", import.meta.url), cwd, { recursive: true, verbatimSymlinks: true });
   const packed = execFileSync("npm", ["pack", "--silent", resolve(folder)], { cwd, encoding: "utf8" }).trim();
   execFileSync("npm", ["install", "--offline", "--no-save", "--no-audit", "--no-fund", `./${packed}`], { cwd });
-  const run = (command) => once(spawn(process.execPath, ["guide/run.js", command, port], { cwd, stdio: "inherit" }), "exit");
-  const exits = await Promise.all(["backend", "ottla"].map(run));
-  if (exits.some(([code]) => code !== 0)) process.exitCode = 1;
+  execFileSync(process.execPath, ["guide/run.js", "backend", port], { cwd, stdio: "inherit" });
 } finally {
   rmSync(cwd, { recursive: true });
 }

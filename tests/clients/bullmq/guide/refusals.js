@@ -1,13 +1,11 @@
 // Patterns of the guide that Ottla lacks. Each must throw an error that contains its name here.
-import { emitted } from "./stage.js";
 
 const add = (options) => (_, queue) => queue.add("a", {}, options);
-const worker = (options) => (t) => t.worker(undefined, options);
 const schedule = (repeat) => (_, queue) => queue.upsertJobScheduler("a", repeat);
 const listen = (event) => async (t) => (await t.events()).on(event, () => {});
 const ofJob = (call) => async (_, queue) => call(await queue.add("a", {}));
 
-const both = {
+export default {
   FlowProducer: (t) => new t.library.FlowProducer({ connection: t.connection }),
   QueueEventsProducer: (t) => t.keep(new t.library.QueueEventsProducer(t.name, { connection: t.connection })).publishEvent({ eventName: "a" }),
   parent: add({ parent: { id: "1", queue: "bull:other" } }),
@@ -19,37 +17,13 @@ const both = {
   limit: schedule({ every: 1000, limit: 3 }),
   every: schedule({ every: 100 }),
   "every and startDate": schedule({ every: 1000, startDate: Date.now() + 5000 }),
-  "startDate with the pattern": schedule({ pattern: "0 8 L * *", startDate: Date.now() + 3_600_000 }),
   'event "waiting"': listen("waiting"),
   'event "active"': listen("active"),
   "updateProgress outside": ofJob((job) => job.updateProgress(1)),
   "updateData outside": ofJob((job) => job.updateData({})),
   changeDelay: ofJob((job) => job.changeDelay(10)),
   changePriority: ofJob((job) => job.changePriority({ priority: 1 })),
-};
-
-export const backend = {
-  ...both,
   repeat: add({ repeat: { every: 1000 } }),
   lastEventId: (t) => t.events({ lastEventId: "17-0" }),
   "Redis command hset": async (_, queue) => (await queue.getBackend().client).hset("a", "b", "c"),
-};
-
-export const ottla = {
-  ...both,
-  repeat: add({ repeat: { every: 1000 } }),
-  "priority and delay": add({ priority: 1, delay: 1000 }),
-  sandboxed: (t) => t.worker("./processor.js"),
-  getNextJob: (t) => t.worker().getNextJob("token"),
-  "Worker.rateLimit": (t) => t.worker().rateLimit(1000),
-  lockDuration: worker({ lockDuration: 7_200_000 }),
-  telemetry: worker({ telemetry: {} }),
-  getMetrics: (_, queue) => queue.getMetrics("completed"),
-  "Queue.client": (_, queue) => queue.client,
-  lastEventId: (t) => t.events({ lastEventId: "0-0" }),
-  async returnvalue(t, queue) {
-    const [events, job] = [await t.events(), await queue.add("a", {})];
-    await emitted(t.worker(async () => "x".repeat(5000)), "completed");
-    return job.waitUntilFinished(events);
-  },
 };

@@ -1,11 +1,12 @@
-// Runs the patterns of BullMQ's guide on one of three implementations, and fails unless each has the result in expected.json.
+// Runs the patterns of BullMQ's guide on Ottla or on Redis, and fails unless each has the result in expected.json.
 //
 //   backend PORT [PATTERN]   on BullMQ with Ottla's backend, at a node whose locks last a few seconds; also checks refusals.js
-//   ottla PORT [PATTERN]     the same on `ottla/bullmq`
 //   bullmq PORT [PATTERN]    on BullMQ, at a Redis server
 //   record PORT              the same, but writes the results to expected.json
 import { readFileSync, writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
+
+import * as library from "bullmq";
 
 import adding from "./patterns/adding.js";
 import events from "./patterns/events.js";
@@ -13,15 +14,13 @@ import managing from "./patterns/managing.js";
 import retrying from "./patterns/retrying.js";
 import scheduling from "./patterns/scheduling.js";
 import working from "./patterns/working.js";
-import * as refusals from "./refusals.js";
+import refusals from "./refusals.js";
 import { Stage } from "./stage.js";
 
 const AT_A_TIME = 12;
 const EXPECTED = new URL("expected.json", import.meta.url);
 
 const [command, port, filter = ""] = process.argv.slice(2);
-const isOttla = command === "ottla";
-const library = await import(isOttla ? "ottla/bullmq" : "bullmq");
 const connection = { host: "127.0.0.1", port: Number(port) };
 if (command === "backend") library.setDefaultBackendFactory((await import("ottla/bullmq-backend")).ottlaBackend(connection));
 
@@ -31,7 +30,7 @@ async function runAll(patterns) {
   const results = Object.fromEntries(chosen.map(([name]) => [name, null]));
   const next = chosen.values();
   const runner = async () => {
-    for (const [name, pattern] of next) results[name] = await new Stage(library, connection, isOttla).play(pattern);
+    for (const [name, pattern] of next) results[name] = await new Stage(library, connection).play(pattern);
   };
   await Promise.all(Array.from({ length: AT_A_TIME }, runner));
   return Object.entries(results);
@@ -57,9 +56,9 @@ const expected = JSON.parse(readFileSync(EXPECTED, "utf8"));
 const isAsRecorded = (name, result) => !result?.crash && isDeepStrictEqual(result, expected[name]);
 judge("patterns have the recorded result", results, isAsRecorded, (name) => expected[name]);
 
-if (command in refusals) {
+if (command === "backend") {
   const isRefused = (name, result) => /^(ottla does not support|\S+ must be)/.test(result?.crash) && result.crash.includes(name);
-  judge("refusals name their cause", await runAll(refusals[command]), isRefused, () => "an error with that name");
+  judge("refusals name their cause", await runAll(refusals), isRefused, () => "an error with that name");
 }
 // A pattern that has timed out may have left a connection.
 if (process.exitCode) process.exit();

@@ -8,14 +8,14 @@ export const HOUR = 3_600_000;
 
 export class Stage {
   name = `guide-${randomUUID()}`;
+  /** On Ottla, the node's setting shortens the locks. */
+  shortLocks = { lockDuration: 1000, stalledInterval: 500 };
   #opened = [];
   #errors = [];
 
-  constructor(library, connection, isOttla) {
+  constructor(library, connection) {
     this.library = library;
     this.connection = connection;
-    // Ottla's locks are as short as the node's setting.
-    this.shortLocks = isOttla ? {} : { lockDuration: 1000, stalledInterval: 500 };
   }
 
   /** Resolves with the JSON that `pattern` returns, or with its `crash`. */

@@ -11,12 +11,11 @@ bullmq.setDefaultBackendFactory(ottlaBackend(connection));
 
 jest.setTimeout(60_000);
 
-test.each(["bullmq", "ottla/bullmq"])("jobs complete and fail on %s", async (name) => {
-  const { Queue, QueueEvents, Worker } = require(name);
-  const queue = new Queue(name, { connection });
-  const events = new QueueEvents(name, { connection });
+test("jobs complete and fail", async () => {
+  const queue = new bullmq.Queue("numbers", { connection });
+  const events = new bullmq.QueueEvents("numbers", { connection });
   const processor = async (job) => (job.name === "double" ? job.data * 2 : readFile("missing"));
-  const worker = new Worker(name, processor, { connection });
+  const worker = new bullmq.Worker("numbers", processor, { connection });
   try {
     await expect((await queue.add("double", 21)).waitUntilFinished(events)).resolves.toBe(42);
     await expect((await queue.add("read", {})).waitUntilFinished(events)).rejects.toThrow(/^ENOENT/);

@@ -42,7 +42,9 @@ impl NodePackage {
             home.copy(&files)?;
             npm_install_and_check(&package)?;
             check_dist(&package)?;
-            [BULLMQ, NESTJS].into_iter().try_for_each(|folder| npm_install_and_check(&home.path.join(folder)))?;
+            for folder in [PROGRAM, BULLMQ, NESTJS] {
+                npm_install_and_check(&home.path.join(folder))?;
+            }
             [PROGRAM, NESTJS].into_iter().try_for_each(|folder| install_packed(&package, &home.path.join(folder)))?;
             run(Command::new("npm").args(["run", "build"]).current_dir(home.path.join(NESTJS)))
         };
@@ -69,8 +71,8 @@ impl NodePackage {
         command
     }
 
-    /// Runs the patterns of BullMQ's guide at the HTTP `port` of a node, on the backend and on `ottla/bullmq`, which are installed outside
-    /// the workspace. Errors: one has another result than on Redis.
+    /// Runs the patterns of BullMQ's guide at the HTTP `port` of a node, on the backend, which is installed outside the workspace.
+    /// Errors: one has another result than on Redis.
     pub fn run_guide(&self, port: u16) -> Result<()> {
         run(self.guide("installed.js").arg(self.home.join(Self::FOLDER)).arg(port.to_string()))
     }

@@ -1,4 +1,4 @@
-//! The program in `tests/clients/bullmq`, on BullMQ with Redis or Ottla as its backend, or on Ottla's own classes.
+//! The program in `tests/clients/bullmq`, on BullMQ with Redis or Ottla as its backend.
 
 use std::process::Command;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(super) fn one_worker(cluster: &Cluster, worker: NodeWorker, span: Duration) 
     let arguments = [worker.concurrency as f64, seconds * JOBS_PER_SECOND, seconds, worker.failing_percent as f64];
     let mut command = command(cluster, "backlog", &arguments)?;
     if cluster.server != Server::Redis {
-        command.env("QUEUE_MODULE", testkit::build::workspace_dir().join("packaging/node/dist").join(worker.module));
+        command.env("OTTLA_BACKEND", testkit::build::workspace_dir().join("packaging/node/dist/index.js"));
     }
     Program::ready(Process::start(&mut command)?)
 }

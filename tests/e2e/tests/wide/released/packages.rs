@@ -12,8 +12,8 @@ use super::facts::Facts;
 use super::files::read;
 use super::openapi;
 
-/// The declarations that the package does not export, but builds exported types from, each after its module.
-const INDIRECT: [(&str, &str); 2] = [("queue-api", "QueueBaseOptions"), ("queue", "COUNTED")];
+/// The declarations that the entry point has itself, each after its module.
+const OWN: [(&str, &str); 2] = [("index", "OttlaOptions"), ("index", "ottlaBackend")];
 
 pub(super) fn add_all(facts: &mut Facts, tree: &Path) -> Result<()> {
     let values: Value = read(&tree.join("packaging/helm/values.schema.json"))?.parse()?;
@@ -34,18 +34,14 @@ fn add_node_package(facts: &mut Facts, package: &Path) -> Result<()> {
     }
     facts.add_json("node package: exports", &manifest["exports"]);
 
-    for (_, name) in exports(&read(&package.join("dist/index.js"))?) {
-        facts.add(format!("node package: exports the value {name}"));
-    }
-
     let index = read(&package.join("dist/index.d.ts"))?;
-    for (module, name) in exports(&index).into_iter().chain(INDIRECT) {
+    for (module, name) in exports(&index).into_iter().chain(OWN) {
         add_declaration(facts, name, &read(&package.join(format!("dist/{module}.d.ts")))?);
     }
     Ok(())
 }
 
-/// The module and the name of each export, from lines such as `export { Job, type JobState } from "./job.js";`.
+/// The module and the name of each export, from lines such as `export { RequestError } from "./errors.js";`.
 fn exports(index: &str) -> Vec<(&str, &str)> {
     let mut found = Vec::new();
     for (names, file) in index.lines().filter_map(|line| line.split_once(" } from \"./")) {
@@ -60,8 +56,7 @@ fn add_declaration(facts: &mut Facts, name: &str, module: &str) {
     let mut path = Vec::new();
     for line in module.lines() {
         let code = line.trim_start().trim_start_matches("export ").trim_start_matches("declare ");
-        // Programs have no `QueueApi`, so they cannot call a constructor that takes one.
-        if code.starts_with(['/', '*', '#', '}']) || code.contains("api: QueueApi") {
+        if code.starts_with(['/', '*', '#', '}']) {
             continue;
         }
 

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use ottla_base::{BrokerId, Clock, DirectoryId, Uuid, Workers};
-use ottla_metadata::{Decide, Image};
+use ottla_metadata::{Decide, Image, RegisterControllerRecord};
 use ottla_net::{TaskScope, timer};
 use ottla_storage::disk::Disk;
 use parking_lot::Mutex;
@@ -17,6 +17,7 @@ use crate::raft::backoff::ElectionBackoff;
 use crate::raft::log_store::LogFiles;
 use crate::raft::snapshot_transfer::Incoming;
 use crate::raft::types::Raft;
+use crate::raft::unconfirmed::UnconfirmedStarts;
 use crate::{Dial, Error, Failure, Options, Peers};
 
 /// A running controller. All clones refer to the same one.
@@ -32,6 +33,7 @@ pub(crate) struct Inner {
     pub(crate) files: LogFiles,
     pub(crate) requests: mpsc::Sender<Box<dyn PendingRequest>>,
     pub(crate) images: watch::Receiver<Arc<Image>>,
+    pub(crate) unconfirmed_starts: UnconfirmedStarts,
     pub(crate) failure: watch::Sender<Option<Failure>>,
     /// The last time at which the active controller has called this one.
     pub(crate) called_at: Mutex<Option<timer::Instant>>,
@@ -79,6 +81,11 @@ impl Handle {
     /// The images as they are applied. A slow receiver misses some, but always sees the newest.
     pub fn images(&self) -> watch::Receiver<Arc<Image>> {
         self.inner.images.clone()
+    }
+
+    /// A registration of `controller_id` that this voter's log had at its start, and that `image` does not have yet.
+    pub fn unconfirmed_start(&self, image: &Image, controller_id: BrokerId) -> Option<Arc<RegisterControllerRecord>> {
+        self.inner.unconfirmed_starts.beyond(image, controller_id)
     }
 
     /// The cluster's id; `None` only on a voter of a cluster that is not founded yet.

@@ -73,6 +73,7 @@ impl Handle {
         let Opened { mut store, machine, is_abstaining } = repair::open(&options, &seams)?;
         let (images, upkeep, files) = (machine.images(), machine.upkeep(), store.files());
         let was_empty = store.last_log_id().is_none();
+        let unconfirmed_starts = store.unconfirmed_starts();
         let feed = Feed::new(store.get_log_reader().await, seams.workers.clone());
         let backoff = Arc::new(Mutex::new(ElectionBackoff::new(options.election_timeout)));
         let network = Network {
@@ -117,6 +118,7 @@ impl Handle {
             files,
             requests,
             images,
+            unconfirmed_starts,
             failure,
             called_at: Mutex::default(),
             backoff,

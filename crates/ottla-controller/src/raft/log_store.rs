@@ -30,6 +30,7 @@ use super::entry_batch::{damaged, decode_batch, encode_batch};
 use super::job;
 use super::quorum_state::{Progress, QuorumFiles, QuorumState};
 use super::types::{Entry, LogId, TypeConfig, Vote};
+use super::unconfirmed::UnconfirmedStarts;
 use crate::recovery::rejoin::empty_if_marked;
 use crate::{Options, Seams, StartError};
 
@@ -87,6 +88,8 @@ struct State {
     committed: Option<LogId>,
     /// The last entry in the log, or the last purged one if the log is empty.
     last: Option<LogId>,
+    /// Those that the log had when it was opened.
+    unconfirmed_starts: UnconfirmedStarts,
 }
 
 enum Waiter {
@@ -125,7 +128,8 @@ impl LogStore {
             FlusherSeams { disk: disk.clone(), file_system, workers: workers.clone(), clock: clock.clone() };
         let flusher = Flusher::new(Lane::QuorumFlush, options.sync_age_max, health, flusher_seams);
         let key = flusher.new_key();
-        let state = State { log, last: quorum.purged, quorum, committed: hint.committed };
+        let unconfirmed_starts = UnconfirmedStarts::default();
+        let state = State { log, last: quorum.purged, quorum, committed: hint.committed, unconfirmed_starts };
         let (state, waiting) = (Mutex::new(state), Mutex::default());
         let (ballast, syncing) = (seams.ballast.clone(), Notify::new());
         let shared = Arc::new(Shared { state, waiting, files, disk, workers, clock, ballast, flusher, key, syncing });
@@ -160,8 +164,11 @@ impl LogStore {
         let mut state = self.shared.state.lock();
         let reader = state.log.reader();
         let (mut next, end) = (reader.local_start().offset(), reader.log_end_offset());
+        let committed = state.committed;
         while next < end {
             let entries = read_entries(&reader, next, end, READ_BYTES_MAX)?;
+            let unconfirmed = entries.iter().filter(|entry| Some(entry.log_id) > committed);
+            unconfirmed.for_each(|entry| state.unconfirmed_starts.add(entry));
             next += entries.len() as i64;
             state.last = entries.last().map(|entry| entry.log_id);
         }
@@ -177,6 +184,10 @@ impl LogStore {
     /// The last entry in the log, or the last purged one if the log is empty.
     pub(crate) fn last_log_id(&self) -> Option<LogId> {
         self.shared.state.lock().last
+    }
+
+    pub(crate) fn unconfirmed_starts(&self) -> UnconfirmedStarts {
+        self.shared.state.lock().unconfirmed_starts.clone()
     }
 
     /// The newest term that this voter knows.

@@ -16,4 +16,5 @@ pub(crate) mod state_machine;
 #[cfg(test)]
 mod tests;
 pub(crate) mod types;
+pub(crate) mod unconfirmed;
 pub(crate) mod wire;

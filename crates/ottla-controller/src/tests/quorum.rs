@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerId, DirectoryId, Entropy, Offset, Uuid};
+use ottla_base::{BrokerId, DirectoryId, Entropy, Incarnation, Offset, Uuid};
+use ottla_metadata::{RegisterController, RegisterControllerRecord, supported_features};
 use ottla_net::timer;
 use parking_lot::Mutex;
 
-use crate::testing::{Cluster, registration, simulate};
+use crate::testing::{Cluster, directory_id, registration, simulate};
 use crate::{Call, CallError, Handle, Target};
 
 /// A client that registers one start of a broker after the other, with the active controller, wherever that is.
@@ -183,4 +184,35 @@ fn voter_far_behind_gets_a_snapshot() {
         images.wait_for(|image| **image == *newest).await.expect("it runs");
         assert!(cluster.network.calls("snapshot-chunk") > 0);
     });
+}
+
+#[test]
+fn a_voter_knows_the_last_start_of_another_after_a_power_cut() {
+    let is_only_in_log = async |seed| {
+        let mut cluster = Cluster::of_three(seed).await;
+        let registration = RegisterControllerRecord {
+            controller_id: BrokerId(3),
+            directory_id: directory_id(3),
+            incarnation: Incarnation(Uuid([7; 16])),
+            start_counter: 7,
+            features: supported_features(),
+            listeners: Vec::new(),
+            is_broker: true,
+        };
+        let request = || RegisterController { registration: registration.clone() };
+        while cluster.nodes[&cluster.active().await].handle.submit(request()).await.is_err() {
+            timer::sleep(Duration::from_millis(20)).await;
+        }
+        timer::sleep(Duration::from_secs(1)).await;
+
+        let disks = [cluster.crash(1).await, cluster.crash(2).await, cluster.crash(3).await];
+        cluster.boot(1, disks[0].clone()).await;
+        let voter = &cluster.nodes[&1].handle;
+        let image = voter.image();
+        let unconfirmed = voter.unconfirmed_start(&image, BrokerId(3));
+        let known = unconfirmed.as_ref().or(image.controllers.get(&BrokerId(3)));
+        assert_eq!(known.map(|start| start.start_counter), Some(7), "seed {seed}");
+        unconfirmed.is_some()
+    };
+    assert!((0..10).filter(|seed| simulate(*seed, is_only_in_log(*seed))).count() > 0, "no cut has lost the commit");
 }

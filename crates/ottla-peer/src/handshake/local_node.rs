@@ -232,11 +232,13 @@ impl LocalNode {
             start_counter: broker.start_counter,
             directories: broker.directories.clone(),
         });
-        let as_controller = image.controllers.get(&other).map(|controller| KnownStart {
-            incarnation: controller.incarnation,
-            start_counter: controller.start_counter,
-            directories: vec![controller.directory_id],
-        });
+        let unconfirmed = self.controller().and_then(|controller| controller.unconfirmed_start(image, other));
+        let as_controller =
+            image.controllers.get(&other).into_iter().chain(&unconfirmed).map(|controller| KnownStart {
+                incarnation: controller.incarnation,
+                start_counter: controller.start_counter,
+                directories: vec![controller.directory_id],
+            });
         let last_start = as_broker.into_iter().chain(as_controller).max_by_key(|start| start.start_counter);
         KnownNode { voter_directory, last_start, handover: Vec::new() }
     }

@@ -72,6 +72,13 @@ impl Holdings {
         leases.insert(thread, Lease { role, since, until });
     }
 
+    /// Lets a lease go on as that of a standby, because the thread has stopped processing the task.
+    pub(crate) fn demote(&self, thread: ThreadId, task: &Task) {
+        if let Some(lease) = self.state.lock().leases.get_mut(task).and_then(|leases| leases.get_mut(&thread)) {
+            lease.role = Role::Standby;
+        }
+    }
+
     /// Ends a lease, because the thread has closed the task.
     pub(crate) fn release(&self, thread: ThreadId, task: &Task) {
         self.state.lock().leases.entry(task.clone()).or_default().remove(&thread);

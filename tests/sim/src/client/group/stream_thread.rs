@@ -133,6 +133,8 @@ impl StreamThread {
                 .iter()
                 .for_each(|(task, role)| self.holdings.hold(self.id, task, *role, begun + STREAMS_LEASE));
         }
+        let standbys = self.assigned.iter().filter(|(_, role)| **role == Role::Standby);
+        standbys.for_each(|(task, _)| self.holdings.demote(self.id, task));
         self.owned.extend(self.assigned.clone());
         Ok(())
     }

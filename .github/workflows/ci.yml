@@ -46,3 +46,4 @@ jobs:
           persist-credentials: false
       - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked --no-fail-fast
+      - run: cargo test --locked --no-fail-fast --package sim --package smoke

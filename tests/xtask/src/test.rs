@@ -1,7 +1,7 @@
 //! `cargo xtask test`: the wide tests, which `cargo test` leaves out because they need more than Rust, or too much time.
 //!
-//! They are the tests of the packages that are no default members, and more seeds of the simulation. Tests of real processes mostly wait,
-//! so several run at once, and the simulation gets the CPU time that they leave.
+//! They are the tests of the packages that are no default members, and the fixed seeds of the simulation. Tests of real processes
+//! mostly wait, so several run at once, and the simulation gets the CPU time that they leave.
 
 use std::io::{self, Write as _};
 use std::process::Output;
@@ -34,6 +34,8 @@ const TOOLS: &[&str] = &[
     "--package=testkit",
     "--package=xtask",
 ];
+/// The short tests of whole nodes, which find most faults first.
+const SHORT: &[&str] = &["test", "--locked", "--no-fail-fast", "--package=sim", "--package=smoke"];
 const WIDE: &[&str] = &["test", "--locked", "--package", "e2e", "--test", "wide"];
 const SIMULATION: &[&str] = &["test", "--locked", "--package", "sim", "--test", "sim"];
 
@@ -55,6 +57,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         let is_wanted = |path: &str| options.filters.iter().any(|filter| path.contains(filter));
         return execute(harness::select(&[TOOLS, &["--package=e2e"]].concat(), is_wanted)?.arg(threads));
     }
+    let short = execute(&mut cargo(SHORT));
+
     let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::fixed_seeds::"))?;
     // Two at once, because the last seed of a world and a repeated one each use only one core.
     let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=2"]));
@@ -73,7 +77,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 
         // Printed last, so that their lines do not mix.
         let reports = background.map(|(name, run)| report(name, run.join().expect("it only waits")));
-        reports.into_iter().fold(greedy.and(others), Result::and)
+        reports.into_iter().fold(short.and(greedy).and(others), Result::and)
     })
 }
 
@@ -91,7 +95,7 @@ fn prepare(yes: bool) -> anyhow::Result<()> {
     let missing = packages::confirm_missing(yes)?;
     thread::scope(|scope| {
         let downloads = scope.spawn(|| packages::install(&missing).and_then(|()| clients::install()));
-        [END_TO_END, TOOLS, SIMULATION].into_iter().try_for_each(|tests| execute(cargo(tests).arg("--no-run")))?;
+        [END_TO_END, TOOLS, SHORT].into_iter().try_for_each(|tests| execute(cargo(tests).arg("--no-run")))?;
         println!("the binary under test is {}", testkit::binary().display());
         downloads.join().expect("an installation ends with a result")
     })

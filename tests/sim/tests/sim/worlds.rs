@@ -1,5 +1,5 @@
-//! Random worlds. `cargo test` runs one seed of a few, `cargo xtask test` the fixed seeds of all, and `cargo xtask soak` the first
-//! seeds and fresh ones.
+//! Random worlds. `cargo test -p sim` runs one seed of a few, `cargo xtask test` the fixed seeds of all, and `cargo xtask soak` the
+//! first seeds and fresh ones.
 //!
 //! A seed that has found a bug is added to the fixed ones. A change to the nodes can make another world of it, so the bug also gets a
 //! test of its own.

@@ -1,5 +1,5 @@
-//! Dead letters that clients write. A redrive copies a letter into the topic that it names, with the operator's rights. So its
-//! author needs WRITE on that topic.
+//! Dead letters that clients write. A program that replays a letter copies it into the topic that it names, with its own rights.
+//! So the letter's author needs WRITE on that topic.
 
 use bytes::Bytes;
 use ottla_base::queue_headers::LETTER_TOPIC;
